@@ -96,7 +96,7 @@ impl MirroredBuckets<'_> {
     async fn forget_grants(self, container: &Container) -> Result<(), Error> {
         let Container { account, name, properties, .. } = container;
         let mut documents = StoredConfigs::new();
-        for kind in [DocumentKind::Policy, DocumentKind::Acl] {
+        for kind in [DocumentKind::Policy, DocumentKind::Acl, DocumentKind::PublicAccess] {
             let document = self.client.document(account, name, kind).await?;
             documents.extend(document.map(|(_, bytes)| (kind, bytes)));
         }

@@ -39,6 +39,7 @@ pub fn of_bucket(documents: &StoredConfigs, properties: &Properties) -> Result<G
     let mut ids = of_properties(properties);
     ids.extend(statements::grants(&statements_of(&settings)).iter().map(allow_id));
     ids.extend(settings.acl.iter().flatten().map(acl_id));
+    ids.extend((!settings.has_default_block).then(lifted_block_id));
     Ok(ids)
 }
 
@@ -114,6 +115,9 @@ fn withhold_configs(
         let bytes = config.to_stored_form(owner).map_err(|error| error.message.into_owned())?;
         documents.extend(bytes.map(|bytes| (config.kind(), bytes)));
     }
+    if revoked.contains(&lifted_block_id()) {
+        super::keep_default_block(owner, documents)?;
+    }
     Ok(())
 }
 
@@ -176,6 +180,11 @@ fn exclusions(acl: &str) -> Vec<&str> {
 fn entry_id(key: &str, value: &str, entry: &str) -> StatementId {
     let excluded = if entry.starts_with(".r:") { exclusions(value) } else { Vec::new() };
     statements::id(&json!(["property", key, entry, excluded]))
+}
+
+/// A bucket without the default block lets ACLs publish, which counts as a grant.
+fn lifted_block_id() -> StatementId {
+    statements::id(&json!(["no default block"]))
 }
 
 fn allow_id(grant: &Value) -> StatementId {

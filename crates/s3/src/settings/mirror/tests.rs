@@ -237,3 +237,13 @@ fn the_previous_release_reads_the_default_block_as_a_block_of_acls() {
     let block: PublicAccess = serde_json::from_slice(&model::DEFAULT_BLOCK[1..]).unwrap();
     assert_eq!(block, PublicAccess::ACLS_BLOCKED);
 }
+
+#[test]
+fn a_default_block_that_a_former_source_has_restored_stays() {
+    let mut theirs = source("replica", &[], true);
+    let sent = account::sent_ids(&theirs).unwrap();
+    let stored = StoredConfigs::from([(Kind::PublicAccess, model::DEFAULT_BLOCK.to_vec())]);
+    let withheld = revoked::withhold(&replica(), &stored, &sent, &mut theirs).unwrap();
+    assert!(withheld.contains(&revoked::withheld_id()));
+    assert_eq!(theirs.documents, stored);
+}
