@@ -148,7 +148,7 @@ impl Gateway {
             return Ok(None);
         }
         if let Some(id) = session.share_link()
-            && self.client.share_links(&session.principal, Some(id)).await?.is_empty()
+            && !self.has_share_link(&session.principal, id).await?
         {
             return Ok(None);
         }
@@ -182,6 +182,26 @@ impl Gateway {
         self.key_uses.note(&key.details, self.env.now_seconds());
         let requester = (session.principal.kind == IdentityKind::Role).then_some(user);
         self.set_signer(principal, Some(&key.details.key), of_caller, requester).map(Some)
+    }
+
+    /// Whether the record of a share link exists. Misses are not cached.
+    async fn has_share_link(&self, principal: &IdentityName, id: &str) -> Result<bool, Error> {
+        let cache = &self.caches.share_links;
+        let key = id.to_owned();
+        if cache.get(&key).is_some() {
+            return Ok(true);
+        }
+        let start = cache.begin();
+        let exists = !self.client.share_links(principal, Some(id)).await?.is_empty();
+        if exists {
+            cache.insert(start, key, AccountTag::of_account(principal.account.as_ref()));
+        }
+        Ok(exists)
+    }
+
+    /// Evicts a share link that was ended.
+    pub(crate) fn invalidate_share_link(&self, id: &model::AccessKeyId) {
+        self.caches.share_links.remove(&id.to_string());
     }
 
     /// Attributes this request's audit lines, limits and memory to a caller, unless it has a sender already.

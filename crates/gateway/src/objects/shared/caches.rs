@@ -151,6 +151,8 @@ pub struct LookupCaches {
     pub access_keys: TtlCache<AccessKeyId, Arc<CachedAccessKey>>,
     /// The user that each access key had. It only says what to look up, and grants nothing.
     pub key_users: Cache<AccessKeyId, IdentityName>,
+    /// The IDs of share links that have not been ended, and their accounts.
+    pub share_links: TtlCache<String, AccountTag>,
     /// The keys of account mirrors.
     pub site_keys: TtlCache<AccountNumber, Arc<SiteKey>>,
     /// Existing KMS keys, as requests name them.
@@ -214,6 +216,7 @@ impl LookupCaches {
             key_users: Cache::new("key_users", 4 * MIB, KEY_USER_LIFETIME, |_, user| {
                 (AccountTag::of_account(user.account.as_ref()), NAMES_BYTES)
             }),
+            share_links: TtlCache::new("share_links", MIB, |id, (_, account)| (*account, id.len())),
             site_keys: TtlCache::new("site_keys", MIB, |_, (_, key)| {
                 (AccountTag::of_account(key.user.account()), 2 * NAMES_BYTES)
             }),

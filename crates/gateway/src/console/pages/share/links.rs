@@ -79,6 +79,7 @@ pub async fn end(request: &UserRequest) -> HandlerResult {
     let message = "there is no such link: it has ended or expired already";
     let link = found.ok_or_else(|| ConsoleError::new(ErrorKind::NotFound, message))?;
     request.gateway_client().delete_share_link(&link.principal, &link.id).await?;
+    request.gateway.invalidate_share_link(&link.id);
     let ShareLink { account, container, object, .. } = &link;
     let event =
         event_on(Action::CairnCreateShareLink, Some(account), Some(container), Some(object));
