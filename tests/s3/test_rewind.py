@@ -79,7 +79,10 @@ def test_a_rewind_restores_tags_acls_and_metadata(store, main, s3, bucket, now, 
     keys = "tags", "acl", "metadata", "overwritten", "untouched", "same"
     versions = {key: s3.put_object(Bucket=bucket, Key=key, Body=b"good", Tagging="a=b")["VersionId"] for key in keys}
     put_in_parts(s3, bucket, "parts", [b"only"])
+    versions["old"] = s3.put_object(Bucket=bucket, Key="old")["VersionId"]
+    s3.put_object(Bucket=bucket, Key="old", Body=b"newer")
     good, then = state(main, bucket), now()
+    s3.put_object_acl(Bucket=bucket, Key="old", VersionId=versions["old"], ACL="public-read")
     for key in "tags", "overwritten", "parts":
         tag(key, "bad")
     tag("same", "b")
@@ -90,9 +93,10 @@ def test_a_rewind_restores_tags_acls_and_metadata(store, main, s3, bucket, now, 
     bad = state(main, bucket)
 
     report = rewind(then, "--apply")
-    assert counts(report) == {"restored": 5, "unchanged": 2} and state(main, bucket) == good
-    assert s3.get_object_acl(Bucket=bucket, Key="acl", VersionId=versions["acl"])["Grants"] == good["acl"][-1]
-    assert counts(rewind(then)) == {"unchanged": 7}
+    assert counts(report) == {"restored": 6, "unchanged": 2} and state(main, bucket) == good
+    for key in "acl", "old":
+        assert s3.get_object_acl(Bucket=bucket, Key=key, VersionId=versions[key])["Grants"] == good[key][-1]
+    assert counts(rewind(then)) == {"unchanged": 8}
     rewind(report["began"], "--apply")
     assert state(main, bucket) == bad
 

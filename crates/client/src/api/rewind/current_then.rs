@@ -1,12 +1,12 @@
 //! Finds the revision of an object that was current at the time of a rewind.
 
-use model::{AuthoredEntry, Recency, TurnKind};
+use model::{AuthoredEntry, ObjectEntry, Recency, TurnKind};
 
 /// The last creation or turn up to a time. Its size does not depend on the number of revisions.
 pub(super) struct CurrentThen {
     time: u64,
     /// The place of that change, and the revision that it made current.
-    last: Option<(Recency, Option<AuthoredEntry>)>,
+    last: Option<(Recency, Option<ObjectEntry>)>,
     /// Whether a link names the revision. It has been current ever since, so nothing outranks it.
     is_linked: bool,
     has_forgotten_turns: bool,
@@ -23,23 +23,23 @@ impl CurrentThen {
         self.has_forgotten_turns |= timeline.forgotten_until > self.time;
         let creation = Recency::of_creation(entry.version);
         if entry.current_since.is_some_and(|since| since <= self.time) {
-            self.last = Some((creation, Some(revision.clone())));
+            self.last = Some((creation, Some(entry.clone())));
             self.is_linked = true;
         }
         if entry.created <= self.time {
-            self.consider(creation, Some(revision));
+            self.consider(creation, Some(entry));
         }
         let time = self.time;
         for turn in timeline.turns.iter().filter(|turn| turn.date <= time) {
             match turn.kind {
-                TurnKind::Current => self.consider(turn.recency(), Some(revision)),
+                TurnKind::Current => self.consider(turn.recency(), Some(entry)),
                 TurnKind::Absent => self.consider(turn.recency(), None),
                 TurnKind::Noncurrent => {}
             }
         }
     }
 
-    fn consider(&mut self, recency: Recency, current: Option<&AuthoredEntry>) {
+    fn consider(&mut self, recency: Recency, current: Option<&ObjectEntry>) {
         if !self.is_linked && self.last.as_ref().is_none_or(|(last, _)| *last < recency) {
             self.last = Some((recency, current.cloned()));
         }
@@ -51,8 +51,8 @@ impl CurrentThen {
     }
 
     /// The version that reads returned then.
-    pub(super) fn into_version(self) -> Option<AuthoredEntry> {
+    pub(super) fn into_version(self) -> Option<ObjectEntry> {
         let (_, current) = self.last?;
-        current.filter(|revision| !revision.entry.marker)
+        current.filter(|entry| !entry.marker)
     }
 }

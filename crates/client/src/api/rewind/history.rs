@@ -6,7 +6,7 @@ use futures::{
     StreamExt, TryStreamExt,
     stream::{BoxStream, Fuse},
 };
-use model::{AccessKeyId, AuthoredEntry, ObjectEntry, ObjectName};
+use model::{AccessKeyId, AuthoredEntry, ObjectEntry, ObjectName, Version};
 use transport::ClusterTime;
 
 /// An object now, and at the time of the rewind.
@@ -20,8 +20,8 @@ pub(super) struct History {
     pub(super) obstacle: Option<&'static str>,
     /// Whether the data or the metadata of the earlier version was changed since then.
     pub(super) is_modified: bool,
-    /// Whether the tags, ACL, metadata or expiry of the earlier version may have changed since then.
-    pub(super) is_edited: bool,
+    /// The versions of that time whose tags, ACL, metadata or expiry may have changed since, with the date of the change.
+    pub(super) edited: Vec<(Version, u64)>,
     /// When the object last got a revision or another current version, or its current version was changed in place.
     pub(super) written: u64,
     /// Present if only one key's changes are reverted.
@@ -63,6 +63,7 @@ impl Histories {
             self.key.clone().map(|key| Box::new(KeyHistory::new(key, self.time, newest)));
         let mut current = None;
         let mut written = 0;
+        let mut edited = Vec::new();
         let mut then = CurrentThen::new(self.time);
         // Whether the first revision after the time is the marker that an expired version left.
         let mut has_expired = false;
@@ -80,7 +81,11 @@ impl Histories {
             dates.add(&revision.entry);
             let changes = change_dates(&revision).filter(|date| !dates.is_future(*date));
             written = changes.fold(written, u64::max);
-            let entry = revision.entry;
+            let AuthoredEntry { entry, authorship, timeline, .. } = revision;
+            let last_edit = timeline.last_edit(entry.modified, Some(&authorship));
+            if !entry.marker && entry.created <= self.time && last_edit > self.time {
+                edited.push((entry.version, last_edit));
+            }
             has_reached_time |= entry.created <= self.time;
             if !has_reached_time {
                 has_expired = entry.marker && entry.delete_at.is_some();
@@ -95,8 +100,6 @@ impl Histories {
         }
         let is_unknown = then.is_unknown();
         let earlier = then.into_version();
-        let is_edited = earlier.as_ref().is_some_and(|revision| last_edit(revision) > self.time);
-        let earlier = earlier.map(|revision| revision.entry);
         let obstacle = match &earlier {
             _ if dates.is_unclear() => Some(
                 "a wrong clock has dated one of its versions, so the version of that time is unknown",
@@ -111,21 +114,8 @@ impl Histories {
             _ => None,
         };
         let is_modified = earlier.as_ref().is_some_and(|entry| entry.modified > self.time);
-        Ok(Some(History {
-            name,
-            current,
-            earlier,
-            obstacle,
-            is_modified,
-            is_edited,
-            written,
-            by_key,
-        }))
+        Ok(Some(History { name, current, earlier, obstacle, is_modified, edited, written, by_key }))
     }
-}
-
-fn last_edit(revision: &AuthoredEntry) -> u64 {
-    revision.timeline.last_edit(revision.entry.modified, Some(&revision.authorship))
 }
 
 /// The dates at which a revision has changed what reads of its object return.

@@ -12,7 +12,7 @@ use crate::{
 use boxed::boxed;
 use model::{
     AccessKeyId, Condition, Container, Description, DescriptionChanges, Notes, Object, ObjectEntry,
-    ObjectName, Precondition, Protection, Subject, Which, redirects_of,
+    ObjectName, Precondition, Protection, Subject, Version, Which, redirects_of,
 };
 
 /// How often a rewind of one key's changes tries an object that is being written.
@@ -25,8 +25,10 @@ const NOT_RECORDED: &str = "its tags, ACL or metadata were changed since then, a
     check them by hand";
 const RESTORED_WITHOUT_ACL: &str = "its tags, ACL or metadata were changed since then, and the earlier ones were not \
     recorded: the rewind restores its data without an ACL, so check them by hand";
-const OLD_ACL_STAYS: &str = "the rewind restored it, but the old version keeps its changed ACL: an operator must run the \
-    rewind again";
+const OLD_NOT_RECORDED: &str = "the tags, ACL or metadata of an old version were changed since then, and the earlier ones \
+    were not recorded: check its versions by hand";
+const OLD_CHANGE_STAYS: &str =
+    "an old version keeps its changed tags or ACL: an operator must run the rewind again";
 
 pub(super) enum Outcome {
     Unchanged,
@@ -53,7 +55,7 @@ impl ObjectRewind<'_> {
         let object = history.name.clone();
         let result = match self.key {
             Some(_) => self.revert_with_retries(history).await,
-            None => self.rewind(&history).await,
+            None => self.rewind_all_versions(&history).await,
         };
         let error = match result {
             Ok(outcome) => return Ok(outcome),
@@ -69,8 +71,50 @@ impl ObjectRewind<'_> {
         Ok(Outcome::Failed { object, reason: error.to_string() })
     }
 
+    /// Rewinds the object, and then resets the tags and the ACL of its old versions: an ACL opens a version to readers
+    /// who name it, and a tag can make a lifecycle rule delete it.
+    async fn rewind_all_versions(&self, history: &History) -> Result<Outcome, Error> {
+        let mut outcome = self.rewind(history).await?;
+        if matches!(outcome, Outcome::Skipped | Outcome::Failed { .. }) {
+            return Ok(outcome);
+        }
+        let Container { account, name: container, .. } = self.container;
+        let name = &history.name;
+        for &(version, date) in &history.edited {
+            let Some(wanted) = self.show_then(name, version).await? else {
+                outcome = failed(name, OLD_NOT_RECORDED);
+                continue;
+            };
+            let present =
+                self.client.show_object(account, container, name).version(version).await?;
+            let tags = Some(wanted.description.tags).filter(|it| *it != present.description.tags);
+            let grants = Some(wanted.grants).filter(|it| *it != present.grants);
+            if tags.is_none() && grants.is_none() {
+                continue;
+            }
+            let is_newer = date > self.began;
+            if matches!(outcome, Outcome::Unchanged) {
+                outcome = if is_newer { Outcome::Skipped } else { Outcome::Restored { bytes: 0 } };
+            }
+            if is_newer || !self.applied {
+                continue;
+            }
+            let changes = DescriptionChanges { tags, ..DescriptionChanges::default() };
+            let mut reset = self.client.set_object_metadata(account, container, name, changes);
+            if let Some(grants) = grants {
+                reset = reset.grants(grants);
+            }
+            match reset.version(version).await {
+                Ok(_) => {}
+                Err(Error::Denied(_)) => outcome = failed(name, OLD_CHANGE_STAYS),
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(outcome)
+    }
+
     async fn rewind(&self, history: &History) -> Result<Outcome, Error> {
-        let History { name, current, earlier, obstacle, is_modified, is_edited, written, .. } =
+        let History { name, current, earlier, obstacle, is_modified, edited, written, .. } =
             history;
         if let Some(reason) = obstacle {
             return Ok(Outcome::Failed { object: name.clone(), reason: (*reason).to_owned() });
@@ -82,7 +126,9 @@ impl ObjectRewind<'_> {
             let reason = "the data of its version was changed in place since then".to_owned();
             return Ok(Outcome::Failed { object: name.clone(), reason });
         }
-        if *is_edited && let Some(entry) = earlier {
+        if let Some(entry) = earlier
+            && edited.iter().any(|(version, _)| *version == entry.version)
+        {
             return self.rewind_edited(history, entry).await;
         }
         if self.is_unchanged(current.as_ref(), earlier.as_ref()).await? {
@@ -101,17 +147,11 @@ impl ObjectRewind<'_> {
         history: &History,
         entry: &ObjectEntry,
     ) -> Result<Outcome, Error> {
-        let failed = |reason: &str| Outcome::Failed {
-            object: entry.name.clone(),
-            reason: reason.to_owned(),
-        };
         let present = self.show(entry).await?;
-        let handle = self.client.handle(&self.container.account, &self.container.name);
-        let recorded =
-            fetch_as_of(&handle, &entry.name, Which::Number(entry.version), self.to).await?;
+        let recorded = self.show_then(&entry.name, entry.version).await?;
         let is_recorded = recorded.is_some();
         if !is_recorded && history.current == history.earlier {
-            return Ok(failed(NOT_RECORDED));
+            return Ok(failed(&entry.name, NOT_RECORDED));
         }
         // A change of the attributes must not keep the data from being restored, nor publish it.
         let mut wanted = recorded.unwrap_or_else(|| Object { grants: None, ..present.clone() });
@@ -124,38 +164,17 @@ impl ObjectRewind<'_> {
             Some(current) => !is_same_object(&self.show(current).await?, &wanted),
             None => true,
         };
-        // Readers who name the version would otherwise keep the access that its changed ACL grants.
-        let needs_acl = is_recorded && present.grants != wanted.grants;
-        if !needs_version && !needs_acl {
-            return Ok(if is_recorded { Outcome::Unchanged } else { failed(RESTORED_WITHOUT_ACL) });
-        }
-        if history.written > self.began {
+        if needs_version && history.written > self.began {
             return Ok(Outcome::Skipped);
         }
-        let grants = wanted.grants.clone();
-        if self.applied && needs_version {
-            let description = wanted.description.clone();
-            self.restore(wanted, Some(description), Condition::Latest(still_current(history)))
-                .await?;
+        if needs_version && self.applied {
+            let description = Some(wanted.description.clone());
+            self.restore(wanted, description, Condition::Latest(still_current(history))).await?;
         }
-        if self.applied && needs_acl {
-            let Container { account, name: container, .. } = self.container;
-            let change = self.client.set_object_metadata(
-                account,
-                container,
-                &entry.name,
-                DescriptionChanges::default(),
-            );
-            match change.version(entry.version).grants(grants).await {
-                Ok(_) => {}
-                Err(Error::Denied(_)) => return Ok(failed(OLD_ACL_STAYS)),
-                Err(error) => return Err(error),
-            }
-        }
-        Ok(if is_recorded {
-            Outcome::Restored { bytes: entry.size }
-        } else {
-            failed(RESTORED_WITHOUT_ACL)
+        Ok(match (is_recorded, needs_version) {
+            (false, _) => failed(&entry.name, RESTORED_WITHOUT_ACL),
+            (true, true) => Outcome::Restored { bytes: entry.size },
+            (true, false) => Outcome::Unchanged,
         })
     }
 
@@ -282,6 +301,16 @@ impl ObjectRewind<'_> {
         Ok(is_same_object(&self.show(a).await?, &self.show(b).await?))
     }
 
+    /// A version with the attributes that it had at the time of the rewind, if a later change has recorded them.
+    async fn show_then(
+        &self,
+        name: &ObjectName,
+        version: Version,
+    ) -> Result<Option<Object>, Error> {
+        let handle = self.client.handle(&self.container.account, &self.container.name);
+        fetch_as_of(&handle, name, Which::Number(version), self.to).await
+    }
+
     async fn show(&self, entry: &ObjectEntry) -> Result<Object, Error> {
         let Container { account, name: container, .. } = self.container;
         self.client.show_object(account, container, &entry.name).version(entry.version).await
@@ -328,6 +357,10 @@ impl ObjectRewind<'_> {
         }
         put.as_version().condition(condition).await.map(drop)
     }
+}
+
+fn failed(object: &ObjectName, reason: &str) -> Outcome {
+    Outcome::Failed { object: object.clone(), reason: reason.to_owned() }
 }
 
 /// The precondition that the object still has the current version that was listed.

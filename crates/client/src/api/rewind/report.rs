@@ -26,7 +26,7 @@ pub struct RewindReport {
     pub incomplete: bool,
     /// All objects that were examined, including deleted ones.
     pub scanned: u64,
-    /// Objects that get an earlier version as a new one.
+    /// Objects that get an earlier version as a new one, or whose old versions get their earlier tags and ACLs.
     pub restored: u64,
     /// The size of those versions. Quotas count it, although large objects share their data on disk.
     pub restored_bytes: u64,
