@@ -224,7 +224,10 @@ fn is_deleted_long_enough(command: &Purge, newest: &VersionRecord) -> bool {
     let Some(cutoff) = command.markers_before.map(Date::from_micros) else { return false };
     match newest.current() {
         Some(link) => link.version.is_none() && link.since < cutoff,
-        None => newest.is_marker() && newest.created < cutoff,
+        None => {
+            let returned = newest.timeline.last_turn().map(|turn| Date::from_micros(turn.date));
+            newest.is_marker() && returned.unwrap_or(newest.created) < cutoff
+        }
     }
 }
 
