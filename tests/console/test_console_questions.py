@@ -51,6 +51,16 @@ def test_the_settings_show_an_expiry_and_lead_to_its_removal(s3, bucket, browser
         s3.get_bucket_lifecycle_configuration(Bucket=bucket)
 
 
+def test_a_pause_counts_the_null_versions_first(s3, bucket, browser):
+    s3.put_object(Bucket=bucket, Key="pause")
+    count = len(s3.list_object_versions(Bucket=bucket)["Versions"])
+    assert browser.post("settings", {"do": "versions", "versions": "every version is kept"}).status_code == 303
+    s3.put_object(Bucket=bucket, Key="pause")
+    text, _ = ask(browser, do="versions", versions="paused: a write replaces the version written without versioning")
+    assert f"next written or deleted: {count} version" in text
+    assert s3.get_bucket_versioning(Bucket=bucket)["Status"] == "Enabled"
+
+
 def test_fewer_versions_are_counted_first(s3, bucket, browser):
     assert browser.post("settings", {"do": "versions", "versions": "every version is kept"}).status_code == 303
     for _ in range(4):

@@ -235,6 +235,8 @@ def test_settings_are_obeyed_or_refused(server, tab):
                   "paused: a write replaces the version written without versioning"):
         tab.page.get_by_label("Versions").select_option(words)
         tab.press("Set versions")
+        if words.startswith("paused"):
+            tab.press("Pause versioning")
         expect(tab.page.locator("dl")).to_contain_text(words)
     tab.page.get_by_label("Quota").fill("1.5")
     tab.press("Set quota", "Let everybody read the objects")

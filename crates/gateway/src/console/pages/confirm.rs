@@ -152,7 +152,8 @@ pub async fn for_versioning(
     bucket: &UserBucket<'_>,
     mode: Versioning,
 ) -> Result<Option<Question>> {
-    if mode == Versioning::Paused && bucket.versioning != mode {
+    // A bucket with object lock rejects the mode in any case.
+    if mode == Versioning::Paused && bucket.versioning != mode && bucket.lock.is_none() {
         return for_pause(request, bucket).await;
     }
     let Versioning::Newest(kept) = mode else { return Ok(None) };
