@@ -11,8 +11,8 @@ use crate::{
 };
 use boxed::boxed;
 use model::{
-    AccessKeyId, Condition, Container, Description, DescriptionChanges, Notes, Object, ObjectEntry,
-    ObjectName, Precondition, Protection, Subject, Version, Which, redirects_of,
+    AccessKeyId, Condition, Container, Description, DescriptionChanges, Grant, Notes, Object,
+    ObjectEntry, ObjectName, Precondition, Protection, Subject, Version, Which, redirects_of,
 };
 
 /// How often a rewind of one key's changes tries an object that is being written.
@@ -88,7 +88,7 @@ impl ObjectRewind<'_> {
             let present =
                 self.client.show_object(account, container, name).version(version).await?;
             let tags = Some(wanted.description.tags).filter(|it| *it != present.description.tags);
-            let grants = Some(wanted.grants).filter(|it| *it != present.grants);
+            let grants = narrowed(present.grants, wanted.grants);
             if tags.is_none() && grants.is_none() {
                 continue;
             }
@@ -357,6 +357,18 @@ impl ObjectRewind<'_> {
         }
         put.as_version().condition(condition).await.map(drop)
     }
+}
+
+/// The ACL without the grants that were added since the `earlier` one; `None` if there are none. A revoked grant of an old
+/// version does not return.
+fn narrowed(
+    present: Option<Vec<Grant>>,
+    earlier: Option<Vec<Grant>>,
+) -> Option<Option<Vec<Grant>>> {
+    let present = present?;
+    let allowed = earlier.as_deref().unwrap_or_default();
+    let has_new_grant = present.iter().any(|grant| !grant.is_in(allowed));
+    has_new_grant.then(|| earlier.map(|earlier| Grant::common(&present, &earlier)))
 }
 
 fn failed(object: &ObjectName, reason: &str) -> Outcome {

@@ -142,7 +142,12 @@ impl RewindReport {
 
     /// Records what an object's history shows, whatever the outcome of its rewind.
     pub(super) fn examine(&mut self, history: &History) {
-        let Some(by_key) = &history.by_key else { return };
+        let Some(by_key) = &history.by_key else {
+            if !history.edited.is_empty() {
+                self.warn(EDITED);
+            }
+            return;
+        };
         if by_key.is_matched() {
             self.matched += 1;
         }
@@ -225,6 +230,9 @@ const UNATTRIBUTED: &str = "some changes since that time have no known writer, a
     gateways, replication and imports record none, and a version names only the last writer who changed it in place";
 
 const MARKED: &str = "objects get a delete marker if they have no version of that time";
+
+const EDITED: &str = "some tags, ACLs or metadata were changed since that time: the objects get the earlier ones, \
+    also grants that were revoked since";
 
 pub(super) fn warnings(container: &Container, to: u64) -> Vec<String> {
     let all = [
