@@ -17,6 +17,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// No gateway delivers a queue whose job has been due for so many microseconds.
 const ABANDONED_MICROS: u64 = 120_000_000;
 
+/// A webhook that has failed for a shorter time is still waited for.
+const SHORT_FAILURE: Duration = Duration::from_secs(10);
+
 impl Services {
     /// Rejects a change of objects while the bucket's queue is at its limit. Clients retry, and so keep the webhook's pace.
     pub(crate) fn check_event_backlog(
@@ -49,10 +52,14 @@ impl Services {
     pub(super) async fn check_events_delivered(
         &self,
         partition: &Partition,
-        id: &ContainerId,
+        deletion: &Command,
     ) -> Result<(), RequestError> {
-        let container = read::find_container(&*partition.local_view(), id)?;
-        if container.is_none_or(|container| container.live_objects > 0) {
+        let Some(id) = deletion.changed_container() else { return Ok(()) };
+        let Some(container) = read::find_container(&*partition.local_view(), id)? else {
+            return Ok(());
+        };
+        let is_strict = matches!(deletion, Command::DeleteContainer { .. });
+        if container.live_objects > 0 || (is_strict && container.objects > 0) {
             return Ok(());
         }
         match self.await_delivery(partition, id).await? {
@@ -74,9 +81,11 @@ impl Services {
             let Some(queue) = read::event_queue(&*partition.local_view(), id)? else {
                 return Ok(None);
             };
-            let now = partition.time(self.node.now()).as_micros();
-            let overdue = queue.job.due.map_or(0, |due| now.saturating_sub(due));
-            if queue.removed >= last_event || queue.job.is_failing() || overdue > ABANDONED_MICROS {
+            let now = partition.time(self.node.now());
+            let overdue = queue.job.due.map_or(0, |due| now.as_micros().saturating_sub(due));
+            let is_down = queue.job.is_failing()
+                && queue.failing_since.is_none_or(|since| now.since(since) >= SHORT_FAILURE);
+            if queue.removed >= last_event || is_down || overdue > ABANDONED_MICROS {
                 return Ok(None);
             }
             if Instant::now() >= deadline {

@@ -343,7 +343,7 @@ impl Services {
     ) -> Result<v1::Empty, RequestError> {
         let partition = self.node.partition_for_container(&ContainerId::of(account, name))?;
         partition.check_is_leader()?;
-        self.check_events_delivered(partition, &ContainerId::of(account, name)).await?;
+        self.check_events_delivered(partition, &command).await?;
         let reservation = self.own_reservation(account, name).await;
         let mut reply = self.propose(partition, &request_id, command.clone()).await?;
         // Each step removes a bounded number of delete markers. Its id is derived from the request's, so a retry gets
