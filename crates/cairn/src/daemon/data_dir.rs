@@ -44,9 +44,15 @@ impl DataDir {
     /// Creates the directory with mode 0700 if it is missing, and locks it.
     pub fn open(path: &Path) -> anyhow::Result<Self> {
         crate::config::check_path(path)?;
-        let store_files = ["volumes.json", "node.json", "meta/node.json"];
-        if !store_files.iter().any(|file| path.join(file).exists()) {
-            OsDisk.check_mounted(path)?;
+        if let Err(missing) = OsDisk.check_mounted(path) {
+            // The line may be outdated, and must not stop a store that works.
+            let store_files = ["volumes.json", "node.json", "meta/node.json"];
+            anyhow::ensure!(store_files.iter().any(|file| path.join(file).exists()), missing);
+            tracing::warn!(
+                "/etc/fstab names {}, which is not mounted, so the store in {} may not be the real one",
+                missing.mount_point.display(),
+                path.display()
+            );
         }
         let name = path.display();
         if let Some(parent) = path.parent().filter(|p| !p.as_os_str().is_empty()) {
