@@ -3,25 +3,26 @@
 A revocation must end the credentials that it names, everywhere, and no others. All ways share one server and one wait.
 """
 
-import functools
 import html
 import json
 import re
+import secrets
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from urllib.parse import urlencode
 
-import boto3
 import pytest
 import requests
-from botocore.config import Config
-from botocore.exceptions import ClientError
+from botocore.auth import S3SigV4Auth, S3SigV4QueryAuth, SigV4Auth
+from botocore.awsrequest import AWSRequest
+from botocore.credentials import Credentials
 
 from support.build import released
 from support.console import SAME_ORIGIN
 from support.data import unique
 from support.iam import policy
-from support.signer import Request
 from support.store import Store, User, serving
 from support.temporary import TemporaryServer
 from support.waiting import eventually, wait_until
@@ -77,10 +78,27 @@ class Doors:
         url = f"{self.gateway.ready['swift']}/v1/AUTH_{self.account}/{self.bucket}/o"
         return get(url, headers={"X-Auth-Token": token}).content == DATA
 
-    def signed(self, key, method, target, body=""):
-        key_id, secret, *token = key
-        headers = {"x-amz-security-token": token[0]} if token else {}
-        return Request(self.gateway.ready["s3"], None, method, target, body, headers).sign(key_id, secret).send()
+    def signed(self, key, service, method, target, body=b""):
+        """Without boto3, whose clients take longer to create than these requests take."""
+        form = {} if service == "s3" else {"Content-Type": "application/x-www-form-urlencoded"}
+        request = AWSRequest(method, self.gateway.ready["s3"] + target, form, body)
+        (S3SigV4Auth if service == "s3" else SigV4Auth)(Credentials(*key), service, "us-east-1").add_auth(request)
+        response = requests.request(method, request.url, headers=dict(request.headers), data=body, timeout=120)
+        assert response.status_code in (200, 400, 403), response.text
+        return response
+
+    def call(self, key, service, action, **fields):
+        version = {"iam": "2010-05-08", "sts": "2011-06-15"}[service]
+        return self.signed(key, service, "POST", "/", urlencode({"Action": action, "Version": version} | fields))
+
+    def temporary_key(self, key, action, **fields):
+        text = self.call(key, "sts", action, **fields).text
+        return [re.search(f"<{name}>([^<]*)", text)[1] for name in ("AccessKeyId", "SecretAccessKey", "SessionToken")]
+
+    def presigned_url(self, key):
+        request = AWSRequest("GET", f"{self.gateway.ready['s3']}/{self.bucket}/o")
+        S3SigV4QueryAuth(Credentials(*key), "s3", "us-east-1").add_auth(request)
+        return request.url
 
     def command(self, fields, *words):
         file = Path(self.store.directory, unique("credentials"))
@@ -100,59 +118,49 @@ class Doors:
         return {api for api, is_open in opened.items() if is_open}
 
     def opened_by_key(self, *key):
-        opened = {"s3": self.signed(key, "GET", f"/{self.bucket}/o").body == DATA}
+        opened = {"s3": self.signed(key, "s3", "GET", f"/{self.bucket}/o").content == DATA,
+                  "iam": self.call(key, "iam", "ListRoles").ok, "sts": self.call(key, "sts", "GetSessionToken").ok}
         if len(key) == 2:
             opened |= {"console": self.has_session(self.log_in(*key)),
                        "native": self.reads_natively({"access_key": key[0], "secret_key": key[1]})}
-        for api, call in (("iam", "list_roles"), ("sts", "get_session_token")):
-            opened[api] = succeeds(getattr(service(self.gateway, api, *key), call))
         return {api for api, is_open in opened.items() if is_open}
-
-
-@functools.cache
-def service(gateway, name, key_id, secret, token=None):
-    config = Config(retries={"total_max_attempts": 1}, signature_version="s3v4" if name == "s3" else None)
-    return boto3.client(name, "us-east-1", endpoint_url=gateway.ready["s3"], aws_access_key_id=key_id,
-                        aws_secret_access_key=secret, aws_session_token=token, config=config)
-
-
-def succeeds(call):
-    try:
-        call()
-    except ClientError as error:
-        assert error.response["ResponseMetadata"]["HTTPStatusCode"] in (400, 403), error
-        return False
-    return True
-
-
-def temporary(answer):
-    return [answer["Credentials"][field] for field in ("AccessKeyId", "SecretAccessKey", "SessionToken")]
 
 
 class Holder:
     """The admin of an account, who has one credential of each kind."""
 
     def __init__(self, store, gateway):
-        self.store, self.account = store, unique("account")
+        self.store, self.account, self.bucket = store, unique("account"), unique("bucket")
         self.name, self.role = f"{self.account}:admin", f"{self.account}:reader"
-        user = store.user(self.name)
-        self.password, self.key = user.password, (user.access_key, user.secret_key)
-        store.cairn("iam", "user", "set", self.name, "--attach", "IAMFullAccess")
-        self.bucket = user.bucket()
-        user.s3.put_object(Bucket=self.bucket, Key="o", Body=DATA)
-        store.cairn("iam", "role", "create", self.role, "--base-role", "reader", "--trust-file", self.trust("admin"))
+        # A password of the generated form needs no Argon2id.
+        self.password, self.key = f"cairn_{secrets.token_hex(32)}", (unique("key"), secrets.token_hex(20))
+        self.doors = Doors(store, gateway, self.account, self.bucket)
+        self.at_server = Doors(store, store, self.account, self.bucket)
+        self.uploads = {}
 
-        doors = self.doors = Doors(store, gateway, self.account, self.bucket)
-        sts = service(store, "sts", *self.key)
-        self.temporary_key = temporary(sts.get_session_token())
+    def declarations(self):
+        return f"""
+            [account.{self.account}]
+            bucket.{self.bucket} = {{}}
+            role.reader = {{ base_role = "reader", trust_file = "{self.trust("admin")}" }}
+            user.other.base_role = "member"
+            user.admin.base_role = "admin"
+            user.admin.policies = ["IAMFullAccess"]
+            user.admin.password.file = "{self.file(self.password)}"
+            user.admin.keys.{self.key[0]}.secret.file = "{self.file(self.key[1])}"
+            """
+
+    def collect_credentials(self):
+        doors = self.doors
+        assert doors.signed(self.key, "s3", "PUT", f"/{self.bucket}/o", DATA).ok
+        self.temporary_key = doors.temporary_key(self.key, "GetSessionToken")
         arn = f"arn:aws:iam::{self.account}:role/reader"
-        self.role_key = temporary(sts.assume_role(RoleArn=arn, RoleSessionName="job"))
-        self.presigned = service(gateway, "s3", *self.key).generate_presigned_url(
-            "get_object", {"Bucket": self.bucket, "Key": "o"})
+        self.role_key = doors.temporary_key(self.key, "AssumeRole", RoleArn=arn, RoleSessionName="job")
+        self.presigned = doors.presigned_url(self.key)
         self.session, self.other_session = (doors.log_in(self.name, self.password) for _ in range(2))
         (self.link, self.end_link), (self.other_link, _) = (doors.share(self.session) for _ in range(2))
         self.swift_token = doors.swift_token(self.name, self.password)
-        self.login_link = store.json("console", "--user", self.name)["link"]
+        self.login_link = self.store.json("console", "--user", self.name)["link"]
 
     def file(self, text):
         path = Path(self.store.directory, unique("file"))
@@ -166,7 +174,6 @@ class Holder:
         return self.file(json.dumps({"Version": "2012-10-17", "Statement": [statement]}))
 
     def set_trust(self, *users):
-        self.store.cairn("user", "create", f"{self.account}:other", "--role", "member")
         self.store.cairn("iam", "role", "set", self.role, "--trust-file", self.trust(*users))
 
     def set_secret_key(self):
@@ -176,7 +183,7 @@ class Holder:
 
     def post(self, page, fields=None):
         """Posts at the first server, although the credentials are tried at the second gateway."""
-        response = post(f"{self.store.ready['console']}/{page}", fields, cookies=self.session)
+        response = post(self.at_server.console(page), fields, cookies=self.session)
         assert response.status_code == 303, response.text
         return response
 
@@ -184,14 +191,13 @@ class Holder:
         """Two commands log in, and keep their tokens while they wait for the end of their input."""
         logins = {"native token": {"user": self.name, "key": self.password},
                   "native token of the key": {"access_key": self.key[0], "secret_key": self.key[1]}}
-        self.uploads = {}
         for kind, fields in logins.items():
             command = self.doors.command(fields, "put", self.bucket, unique("upload"), "-")
             self.uploads[kind] = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL,
                                                   stderr=subprocess.DEVNULL, env={})
         for upload in self.uploads.values():
             # More than a pipe holds, so the command has begun to read.
-            upload.stdin.write(bytes(300_000))
+            upload.stdin.write(bytes(140_000))
             upload.stdin.flush()
 
     def end_uploads(self):
@@ -242,8 +248,8 @@ def commands(*lines):
 
 
 def deny_all(holder):
-    service(holder.store, "iam", *holder.key).put_user_policy(
-        UserName="admin", PolicyName="locked", PolicyDocument=policy("*", effect="Deny"))
+    fields = {"UserName": "admin", "PolicyName": "locked", "PolicyDocument": policy("*", effect="Deny")}
+    assert holder.at_server.call(holder.key, "iam", "PutUserPolicy", **fields).ok
 
 
 # Each way, and the credentials that it ends.
@@ -280,17 +286,22 @@ def store():
 @pytest.fixture(scope="module")
 def revoked(store):
     """For each way, a holder whom it has hit five seconds ago."""
-    with second_gateway(store) as gateway:
+    def revoke(way):
+        holder = holders[way]
+        holder.begin_uploads()
+        # This fills the gateway's caches. The ways that end few credentials show that all of them worked.
+        assert holder.doors.has_session(holder.session)
+        assert get(holder.presigned).content == get(holder.link).content == DATA
+        WAYS[way][0](holder)
+
+    with second_gateway(store) as gateway, ThreadPoolExecutor(5) as pool:
         holders = {way: Holder(store, gateway) for way in WAYS}
-        for way, (revoke, _) in WAYS.items():
-            holder = holders[way]
-            holder.begin_uploads()
-            # This fills the gateway's caches. The ways that end few credentials show that all of them worked.
-            assert holder.doors.has_session(holder.session) and get(holder.presigned).content == DATA
-            revoke(holder)
+        Path(store.directory, "holders.toml").write_text("".join(map(Holder.declarations, holders.values())))
+        store.cairn("apply", Path(store.directory, "holders.toml"))
+        list(pool.map(Holder.collect_credentials, holders.values()))
+        list(pool.map(revoke, WAYS))
         time.sleep(REVOCATION_SECONDS)
-        for holder in holders.values():
-            holder.end_uploads()
+        list(pool.map(Holder.end_uploads, holders.values()))
         yield holders
 
 
@@ -344,7 +355,6 @@ def doors_of_pair(store):
 
 def restart(store):
     store.stop()
-    service.cache_clear()
     store.start()
 
 
