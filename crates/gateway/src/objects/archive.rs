@@ -135,6 +135,7 @@ impl VersionArchive {
             .link_object(account, address.container, address.object)
             .version(entry.version)
             .to(account, &self.container, &name)
+            .autocreate(false)
             .delete_at(entry::readable_until(entry));
         match link.await {
             Ok(_) => Ok(()),

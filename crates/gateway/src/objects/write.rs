@@ -92,6 +92,7 @@ pub async fn write(
     let mut put = access
         .within_quotas()
         .put_object(address.account, &container.name, address.object, source)
+        .autocreate(false)
         .check_first(is_likely_rejected(container, length))
         .md5(true)
         .description(draft.description)
@@ -150,6 +151,7 @@ pub async fn link(
         .link_object(&source_name.account, &source_name.container, &source_name.object)
         .version(entry.version)
         .to(address.account, address.container, address.object)
+        .autocreate(false)
         .description(Description { checksum: entry.checksum.clone(), ..draft.description })
         .lock(draft.lock)
         .delete_at(draft.delete_at);

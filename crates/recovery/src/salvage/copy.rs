@@ -29,7 +29,7 @@ pub struct Target {
 impl Target {
     pub fn put(&self, client: &Client, source: Source) -> PutObject {
         let ObjectPath { account, container, object } = &self.path;
-        let mut put = client.put_object(account, container, object, source);
+        let mut put = client.put_object(account, container, object, source).autocreate(false);
         if let Some(content) = self.content {
             put = put.content(content);
         }

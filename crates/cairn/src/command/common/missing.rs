@@ -3,7 +3,9 @@
 use super::input;
 use crate::{failure::says_bucket, output::printable};
 use client::{Client, Error};
-use model::{AccountName, ContainerName, ErrorKind, Right, Subject, text::shell_word};
+use model::{
+    AccountName, ContainerName, ErrorCondition, ErrorKind, Right, Subject, text::shell_word,
+};
 use std::{ffi::OsStr, time::Duration};
 use tokio::time::Instant;
 
@@ -110,8 +112,9 @@ async fn other_owner(
         Ok::<_, Error>(Some(claim.account))
     };
     match lookup.await {
-        Err(error) if error.kind() == ErrorKind::Unavailable => Err(error),
         // A policy may deny the look-up, and a cluster at a low feature level has no reservations.
-        owner => Ok(owner.unwrap_or_default()),
+        Err(Error::Denied(_) | Error::NoSuchContainer(_)) => Ok(None),
+        Err(error) if error.condition() == Some(ErrorCondition::NeedsLevel) => Ok(None),
+        owner => owner,
     }
 }

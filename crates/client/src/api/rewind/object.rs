@@ -326,7 +326,7 @@ impl ObjectRewind<'_> {
         let (Container { account, name: container, .. }, entry) = (self.container, &earlier.entry);
         let link = self.client.link_object(account, container, &entry.name).version(entry.version);
         let link = link.to(account, container, &entry.name).protection(protection(&earlier));
-        let mut link = link.delete_at(entry.delete_at).keep_versions();
+        let mut link = link.delete_at(entry.delete_at).autocreate(false).keep_versions();
         if let Some(description) = description {
             link = link.description(description);
         }
@@ -355,7 +355,7 @@ impl ObjectRewind<'_> {
         if let Some(seconds) = entry.delete_at {
             put = put.delete_at(seconds);
         }
-        put.as_version().condition(condition).await.map(drop)
+        put.autocreate(false).as_version().condition(condition).await.map(drop)
     }
 }
 

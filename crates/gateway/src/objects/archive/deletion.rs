@@ -80,6 +80,7 @@ async fn archive_and_delete(
         .await?;
     let put_marker = client
         .put_object(account, &archive.container, &name, "")
+        .autocreate(false)
         .md5(true)
         .mime_type(DELETE_MARKER_TYPE)
         .condition(Condition::Absent);
