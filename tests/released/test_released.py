@@ -1,13 +1,24 @@
 """The scripts of tests/released that need boto3."""
 
+from pathlib import Path
+
 import pytest
 from scripts import RELEASED, run_script
+from store import unpack
 
 from support.build import binary
+from support.server import Server
 
 
 def test_a_store_of_release_0_2_responds_as_before() -> None:
     run_script("s3_store.py", "check", binary(), RELEASED / "ba7f173-s3.tar.xz")
+
+
+def test_the_upgrade_logs_the_buckets_whose_policies_bound_only_s3(tmp_path: Path) -> None:
+    unpack(str(RELEASED / "ba7f173-s3.tar.xz"), str(tmp_path))
+    with Server(binary(), f"{tmp_path}/store") as server:
+        lines = [line for line in server.daemon.log().splitlines() if "now also bind Swift" in line]
+    assert len(lines) == 1 and "site" in lines[0], lines
 
 
 @pytest.mark.parametrize("kind", ["s3", "rights"])

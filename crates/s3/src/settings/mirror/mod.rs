@@ -154,7 +154,7 @@ pub fn merge(
 }
 
 /// Makes configurations block public ACLs, as those of a new bucket do. The default block is no restriction of a site:
-/// a replica has it only while its source does.
+/// a replica has it only while its source does. But a block that the replica has of its own gains the flags for ACLs.
 pub fn keep_default_block(
     account: &AccountName,
     documents: &mut StoredConfigs,
