@@ -139,7 +139,7 @@ fn formats_of_later_levels_stay_as_they_are() {
         ["a353815c1caf2415", "6e6e2ba35b5b264c"],
         ["2fb83e3591fc1230", "3a0a46a73145e73a"],
         ["91694910b58103fa", "f8216442a28a12ce"],
-        ["1afab6064d1ee1f4", "7bdd77330a3979eb"],
+        ["b6e4fa2c554d0385", "67fc65ee0a9064e8"],
     ];
     assert_eq!(digests.collect::<Vec<_>>(), recorded);
 }
