@@ -44,7 +44,7 @@ async fn refresh_restores_the_counters_of_a_flushed_account() {
     }
     client.delete_account(&other).await.unwrap();
     let refreshed: Vec<_> = client.refresh_each_account().try_collect().await.unwrap();
-    assert_eq!(refreshed, [acme.clone(), other.clone()]);
+    assert_eq!(refreshed, [acme.clone(), account("default"), other.clone()]);
     assert_eq!(totals().await, (5, 5, 5000));
     assert_eq!(client.show_account(&other).await.unwrap().bytes, 10);
 

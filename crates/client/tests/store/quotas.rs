@@ -39,8 +39,8 @@ async fn container_quotas_are_exact_and_apply_to_every_caller() {
 async fn the_quota_of_an_account_is_exact_across_partitions() {
     let cluster = StoreFixture::start_packing().await;
     let (daemon, acme) = (&cluster.client, account("acme"));
-    let writer = cluster.create_user("walt", Role::Writer, "acme").await;
     daemon.create_account(&acme).property("quota-bytes", "450000").await.unwrap();
+    let writer = cluster.create_user("walt", Role::Writer, "acme").await;
     let names: Vec<_> = (0..8).map(|n| container(&format!("c{n}"))).collect();
     daemon.create_containers(&acme, names.clone()).await.unwrap();
 

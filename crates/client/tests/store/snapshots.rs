@@ -43,6 +43,7 @@ async fn snapshot_equals_its_source() {
     let (client, acme, stones) = (&cluster.client, account("acme"), container("stones"));
     fill(client, &acme, &stones).await;
     let (other, snap) = (account("other"), container("snap"));
+    client.create_account(&other).await.unwrap();
     let snapshot = client.snapshot_container(&acme, &stones, &other, &snap).await.unwrap();
     let source = client.show_container(&acme, &stones).await.unwrap();
     assert_eq!((snapshot.objects, snapshot.bytes), (source.objects, source.bytes));
