@@ -101,7 +101,7 @@ impl PasswordStorage {
                 keys.update(id, Some(false), None).await?;
                 tracing::warn!(
                     "disabled the access key {id}, because a data disk had it in {}: give its \
-                     clients a new one from `cairn key create`",
+                     clients a new one from `cairn key create USER`",
                     file.display()
                 );
             }

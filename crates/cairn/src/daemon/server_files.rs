@@ -67,7 +67,7 @@ async fn own_secret(
         && let Some(found) = secret::recover_at_start(config, cluster, None).await
         && !secret::are_related(&found.secret, &new.fingerprints())
     {
-        tracing::warn!("the data disks hold the secret, so `cairn secret reset` is cancelled");
+        tracing::warn!("the data disks hold the secret, so the reset of the secret is cancelled");
         put_back(&own, &found.secret, place)?;
         let _ = std::fs::remove_file(reset_order(&own));
         return Ok(found);
