@@ -76,8 +76,6 @@ pub use seal::SealingKey;
 pub use secret::Secret;
 pub use task::in_own_task;
 pub use time::ClusterTime;
-pub use tls::{PublicKey, TlsConnector, connection_problem};
-pub use token::{
-    Claims, Delegation, KeyClaim, KeyExchange, TokenKey, is_older_challenge, login_proof,
-};
+pub use tls::{KeyExchange, PublicKey, TlsConnector, connection_problem};
+pub use token::{Claims, Delegation, KeyClaim, TokenKey, is_older_challenge, login_proof};
 pub use volume_queue::VolumeQueue;

@@ -5,11 +5,10 @@
 //! key, which is otherwise derived from the first secret.
 
 use crate::{
-    AccessKey, CapabilityKey, Connect, Keys, SealingKey, SecretError, TcpConnector, TlsConnector,
-    TokenKey,
+    AccessKey, CapabilityKey, Keys, SealingKey, SecretError, TokenKey,
     keys::{KeyRing, read_private, write_private},
 };
-use std::{fmt, path::Path, sync::Arc};
+use std::{fmt, path::Path};
 
 /// The cluster's secret, which only daemons hold. Never printed.
 #[derive(Clone, PartialEq, Eq)]
@@ -104,11 +103,6 @@ impl Secret {
             current: self.derive("cairn daemon key v2"),
             former: self.derive("cairn access key v1"),
         }
-    }
-
-    /// The connector for a process that has this secret: TLS over TCP, to the daemons of its cluster alone.
-    pub fn connector(&self) -> Arc<dyn Connect> {
-        Arc::new(TlsConnector::new(Arc::new(TcpConnector), self.trusted_keys()))
     }
 
     /// All keys derived from the secret.

@@ -5,12 +5,14 @@
 
 #[cfg(feature = "server")]
 pub(crate) mod accept;
+mod key_exchange;
 mod provider;
 mod wording;
 
+pub use key_exchange::KeyExchange;
 pub use wording::connection_problem;
 
-use crate::{App, BoxIo, Connect, Secret};
+use crate::{App, BoxIo, Connect, Secret, TcpConnector};
 use boxed::boxed;
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 use model::error_condition::OTHER_PUBLIC_KEY;
@@ -78,6 +80,11 @@ impl Secret {
     /// The public key that daemons with this secret present.
     pub fn public_key(&self) -> PublicKey {
         PublicKey::of(&self.identities()[0])
+    }
+
+    /// The connector for a process that has this secret: TLS over TCP, to the daemons of its cluster alone.
+    pub fn connector(&self) -> Arc<dyn Connect> {
+        Arc::new(TlsConnector::new(Arc::new(TcpConnector), self.trusted_keys()))
     }
 
     /// The public keys that daemons with this secret trust.
@@ -242,7 +249,7 @@ impl ServerCertVerifier for TrustedKeys {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{HttpPool, TcpConnector, full_body};
+    use crate::{HttpPool, full_body};
     use accept::MaybeTlsStream;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 

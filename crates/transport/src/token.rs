@@ -21,7 +21,8 @@
 
 mod key_login;
 
-pub use key_login::{KeyClaim, KeyExchange, is_older_challenge, login_proof};
+pub(crate) use key_login::sign_with_secret_key;
+pub use key_login::{KeyClaim, is_older_challenge, login_proof};
 
 use crate::{SealingKey, keys::KeyRing};
 use model::{

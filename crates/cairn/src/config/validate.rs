@@ -29,9 +29,9 @@ pub fn check_path(path: &Path) -> anyhow::Result<()> {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         name.split_whitespace().any(|word| word.starts_with('#'))
     };
-    if let Some(new) = path.ancestors().find(|path| has_comment(path) && !path.exists()) {
+    if let Some(path) = path.ancestors().find(|path| has_comment(path) && !path.exists()) {
         return Err(usage!(
-            "{new:?} looks like a comment, or ends with one: put comments on their own lines. If the \
+            "{path:?} looks like a comment, or ends with one: put comments on their own lines. If the \
              name is right, create it first"
         ));
     }

@@ -4,10 +4,10 @@
 //! A challenge is a format byte, its expiry (8 bytes, big-endian) and a keyed BLAKE3 of the expiry. Only the cluster can
 //! issue one, so nobody can collect a proof for later use.
 //!
-//! A client that does not know the cluster's public key first verifies it with a [`KeyExchange`].
+//! A client that does not know the cluster's public key first verifies it with a
+//! [`KeyExchange`](crate::KeyExchange).
 
 use super::TokenKey;
-use crate::PublicKey;
 use model::{AccessKeyId, Sealed, SecretKey};
 use ring::hmac;
 
@@ -49,10 +49,10 @@ fn version_of(sealed: &Sealed) -> [u8; 16] {
 /// Proves that the caller knows a secret key. The prefix of the HMAC's key differs from that of Signature Version 4,
 /// and Version 2 uses SHA-1, so a proof and an S3 signature never stand in for each other.
 pub fn login_proof(id: &str, secret: &SecretKey, challenge: &[u8]) -> Vec<u8> {
-    sign(secret, &[b"cairn login\n", id.as_bytes(), b"\n", challenge])
+    sign_with_secret_key(secret, &[b"cairn login\n", id.as_bytes(), b"\n", challenge])
 }
 
-fn sign(secret: &SecretKey, parts: &[&[u8]]) -> Vec<u8> {
+pub(crate) fn sign_with_secret_key(secret: &SecretKey, parts: &[&[u8]]) -> Vec<u8> {
     let key = hmac::Key::new(hmac::HMAC_SHA256, ["CAIRN1", secret.reveal()].concat().as_bytes());
     hmac::sign(&key, &parts.concat()).as_ref().to_vec()
 }
@@ -60,32 +60,6 @@ fn sign(secret: &SecretKey, parts: &[&[u8]]) -> Vec<u8> {
 /// Whether only release 0.5 accepts this challenge, so that its proof is useless at a newer node.
 pub fn is_older_challenge(challenge: &[u8]) -> bool {
     challenge.len() == OLDER_CHALLENGE_BYTES
-}
-
-/// What a client and a server both sign with a secret key, so that the client can trust the server's public key.
-pub struct KeyExchange<'a> {
-    /// The access key ID.
-    pub id: &'a str,
-    /// The key that the server has presented.
-    pub public_key: PublicKey,
-    /// Random bytes from the client.
-    pub nonce: [u8; 32],
-}
-
-impl KeyExchange<'_> {
-    /// The client's proof. It comes first, so that strangers get nothing with which to test guesses of the secret.
-    pub fn client_proof(&self, secret: &SecretKey) -> Vec<u8> {
-        self.proof(b"cairn client\n", secret)
-    }
-
-    /// The server's proof.
-    pub fn server_proof(&self, secret: &SecretKey) -> Vec<u8> {
-        self.proof(b"cairn server\n", secret)
-    }
-
-    fn proof(&self, side: &[u8], secret: &SecretKey) -> Vec<u8> {
-        sign(secret, &[side, self.id.as_bytes(), b"\n", &self.public_key.0, &self.nonce])
-    }
 }
 
 impl TokenKey {
@@ -131,22 +105,6 @@ mod tests {
         assert!(!own.is_fresh_challenge(&challenge[1..], 100), "the format of release 0.5");
         challenge[8] += 1;
         assert!(!own.is_fresh_challenge(&challenge, 110), "a later expiry");
-    }
-
-    #[test]
-    fn each_part_of_an_exchange_changes_its_proofs() {
-        let secret: SecretKey = "change-me-now".parse().unwrap();
-        let exchange = KeyExchange { id: "app", public_key: PublicKey([1; 32]), nonce: [2; 32] };
-        let proofs = [
-            exchange.client_proof(&secret),
-            exchange.server_proof(&secret),
-            exchange.server_proof(&"another secret".parse().unwrap()),
-            KeyExchange { id: "other", ..exchange }.server_proof(&secret),
-            KeyExchange { public_key: PublicKey([3; 32]), ..exchange }.server_proof(&secret),
-            KeyExchange { nonce: [3; 32], ..exchange }.server_proof(&secret),
-            login_proof("app", &secret, &[[1; 32], [2; 32]].concat()),
-        ];
-        assert_eq!(std::collections::BTreeSet::from_iter(&proofs).len(), proofs.len());
     }
 
     #[test]
