@@ -42,7 +42,8 @@ ACTIONS = {
     "PutObjectLegalHold": ("PUT /{b}/{o}?legal-hold", None, "POST object?name={o}&version={v}&do=hold",
                            "object lock {b} {o} --legal-hold"),
     "PutBucketVersioning": ("PUT /{b}?versioning", "POST /{b}",
-                            "POST settings?do=versions&versions=old+versions+stay,+new+ones+are+not+kept",
+                            "POST settings?do=versions&versions="
+                            "paused:+a+write+replaces+the+version+written+without+versioning",
                             "container set {b} --versioning paused"),
     "CreateBucket": ("PUT /{b}", "PUT /{b}", "POST files", "container create {b}"),
     "DeleteBucket": ("DELETE /{b}", "DELETE /{b}", "POST delete?whole&sure", "container delete {b}"),
@@ -70,7 +71,8 @@ CASES = {
     "groupallow": Case("member", "group", "Allow", APIS),
     "bucketdeny": Case("admin", "bucket", "Deny", ()),
     "userdeny": Case("admin", "user", "Deny", ()),
-    "tlsonly": Case("admin", "group", "Deny", (), {"Bool": {"aws:SecureTransport": "false"}}),
+    # Only the native API has TLS here, also with a key.
+    "tlsonly": Case("admin", "group", "Deny", ("native", KEY), {"Bool": {"aws:SecureTransport": "false"}}),
     "localonly": Case("admin", "user", "Deny", APIS, {"NotIpAddress": {"aws:SourceIp": "127.0.0.1/32"}}),
     "protocol": Case("admin", "bucket", "Deny", ("swift", "native"),
                      {"StringEquals": {"cairn:Protocol": ["s3", "console"]}}),
@@ -187,7 +189,8 @@ def test_every_api_decides_alike(store, callers, name, action):
         line |= {"bucket": bucket, "action": f"s3:{action}"} if result == "ok" else {}
         got[api] = {"result": result, "changed": is_change and state(owner, bucket, api) != before,
                     "audited": any(line.items() <= written.items() for written in lines)}
-        allowed = ({"s3", "native"} if api == KEY else {api}) <= set(CASES[name].allowed_at)
+        allowed_at = set(CASES[name].allowed_at)
+        allowed = api in allowed_at or (api == KEY and {"s3", "native"} <= allowed_at)
         expected[api] = {"result": "ok" if allowed else "denied", "changed": is_change and allowed,
                          "audited": is_change or not allowed}
     assert got == expected
