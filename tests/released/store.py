@@ -273,7 +273,8 @@ def missing(old: Any, new: Any, where: str = "") -> Iterator[str]:
             yield f"{where}: {len(old)} before, {len(new)} now"
         for n, (a, b) in enumerate(zip(old, new, strict=False)):
             yield from missing(a, b, f"{where}[{n}]")
-    elif old != new:
+    # Releases up to 0.5 had another word for this mode.
+    elif old != new and not (where.endswith(".versioning") and old == "suspended" and new == "off"):
         yield f"{where}: {str(old)[:80]!r} before, {str(new)[:80]!r} now"
 
 
