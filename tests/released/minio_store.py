@@ -109,6 +109,10 @@ def make(binary: str, archive: str) -> None:
 def check(binary: str, archive: str) -> None:
     with tempfile.TemporaryDirectory() as scratch:
         before = unpack(archive, scratch)
+        # The first start removes this user's password, which was the secret key.
+        for name in NAMES:
+            [root] = [user for user in before[name]["users"] if user["user"] == "default:s3-admin"]
+            del root["changed"]
         expect_answers(before, use_under_each_name(binary, f"{scratch}/store"), "opened")
     print("the store answers as before under both names")
 
