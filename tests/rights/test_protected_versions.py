@@ -1,13 +1,10 @@
 """Nothing takes bytes or redundancy from a locked version, history from a rewind, or parity below the minimum."""
 
 import contextlib
-import http.client
 import json
 import pathlib
 import re
-import socket
 import subprocess
-import threading
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -89,62 +86,21 @@ def assert_only_the_free_are_single(store, main, bucket, data, width):
         assert main.read(bucket, key) == body
 
 
-@contextlib.contextmanager
-def recording_relay(port_of_server):
-    """Forwards connections to a port of 127.0.0.1. Yields its own port, and what each client has sent."""
-    listener, sent = socket.create_server(("127.0.0.1", 0)), []
+def test_a_writer_deletes_only_the_chunks_of_a_failed_upload(start):
+    store = start()
+    main, writer = store.user(), store.user("main:writer", "writer")
+    bucket = main.bucket(ObjectLockEnabledForBucket=True)
+    assert run_as(writer, "object", "put", bucket, "a", "-", input=CHUNKED).returncode == 0
+    hold(main.s3, bucket, "a")
 
-    def pipe(source, sink, record):
-        with contextlib.suppress(OSError):
-            while data := source.recv(1 << 16):
-                record.extend(data)
-                sink.sendall(data)
-        source.close()
-        with contextlib.suppress(OSError):
-            sink.shutdown(socket.SHUT_RDWR)
+    def files():
+        return sorted(path for path in pathlib.Path(store.data).glob("**/chunks/*/*"))
 
-    def accept():
-        with contextlib.suppress(OSError):
-            while True:
-                client = listener.accept()[0]
-                with contextlib.suppress(ConnectionRefusedError):
-                    server = socket.create_connection(("127.0.0.1", port_of_server))
-                    sent.append(bytearray())
-                    for ends in ((client, server, sent[-1]), (server, client, bytearray())):
-                        threading.Thread(target=pipe, args=ends, daemon=True).start()
-
-    threading.Thread(target=accept, daemon=True).start()
-    with listener:
-        yield listener.getsockname()[1], sent
-
-
-def test_a_writers_capability_deletes_only_the_chunks_of_a_failed_upload(start):
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        port = probe.getsockname()[1]
-    with recording_relay(port) as (front, sent):
-        store = start("--listen", f"127.0.0.1:{port}", "--advertise", f"127.0.0.1:{front}")
-        main, writer = store.user(), store.user("main:writer", "writer")
-        bucket = main.bucket(ObjectLockEnabledForBucket=True)
-        assert run_as(writer, "object", "put", bucket, "a", "-", input=CHUNKED).returncode == 0
-        hold(main.s3, bucket, "a")
-
-        head = re.compile(rb"PUT (/\S+) HTTP/1.1\r\n((?:[^\r]+\r\n)+)")
-        requests = [found for stream in sent for found in head.findall(stream)]
-        assert len(requests) == 6
-        for path, fields in requests:
-            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port)) as connection:
-                headers = dict(re.findall(r"(x-cairn-\S+): ([^\r]*)", fields.decode()))
-                connection.request("DELETE", path.decode(), headers=headers)
-                assert connection.getresponse().status == 403
-        assert main.read(bucket, "a") == CHUNKED
-
-        def files():
-            return sorted(path for path in pathlib.Path(store.data).glob("**/chunks/*/*"))
-
-        before = files()
-        assert len(before) == 6
-        assert run_as(writer, "object", "put", bucket, "a", "-", "--append", input=content(3, MIB)).returncode == 4
-        assert files() == before
+    before = files()
+    assert len(before) == 6
+    assert run_as(writer, "object", "put", bucket, "a", "-", "--append", input=content(3, MIB)).returncode == 4
+    assert files() == before
+    assert main.read(bucket, "a") == CHUNKED
 
 
 def test_a_lock_drops_a_queued_request_for_less_redundancy(store, main, s3):

@@ -1,9 +1,12 @@
 //! Object lock.
 
-use crate::cluster::{StoreFixture, account, container, object, revisions, stones, tomorrow};
+use crate::cluster::{
+    StoreFixture, account, container, object, revisions, stones, test_data, tomorrow,
+};
 use cairn_client::{
     ContainerLock, DefaultRetention, Lock, LockMode, Period, Retention, Versioning, Which,
 };
+use proto::v1::{ReleaseChunkRequest, directory_client::DirectoryClient};
 
 const HOLD: Lock = Lock { retention: None, hold: true };
 
@@ -66,5 +69,24 @@ async fn flush_continues_past_locked_versions() {
     assert_eq!(flush().await.unwrap().versions, 1100);
     let info = stones.show_container().await.unwrap();
     assert_eq!((info.objects, info.live_objects), (1100, 0));
+    cluster.stop().await;
+}
+
+/// An uploader's capability outlasts the commit, so a chunk server asks before it deletes a chunk for one.
+#[tokio::test]
+async fn no_committed_chunk_is_released_to_its_uploader() {
+    let cluster = StoreFixture::start().await;
+    let stones = stones(&cluster.client);
+    stones.create_container().await.unwrap();
+    stones.put_object(&object("o"), test_data(200_000)).await.unwrap();
+    let located =
+        model::Object::try_from(cluster.locate_as_release_0_1("o").await.unwrap()).unwrap();
+    let chunks = Vec::from_iter(located.extents()[0].chunks());
+    assert_eq!(chunks.len(), 6);
+    for (volume, chunk) in chunks {
+        let request = ReleaseChunkRequest { chunk: chunk.to_string(), volume: volume.0, era: 0 };
+        let response = DirectoryClient::new(cluster.channel.clone()).release_chunk(request).await;
+        assert_eq!(proto::from_status(&response.unwrap_err()).kind, model::ErrorKind::Denied);
+    }
     cluster.stop().await;
 }
