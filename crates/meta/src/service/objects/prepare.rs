@@ -385,8 +385,8 @@ pub(crate) fn check_quota(
             ErrorKind::Exhausted,
             Subject::Container,
             format!(
-                "the write would exceed the quota of bucket {}/{}, which uses {} of {quota} bytes",
-                container.account, container.name, used
+                "the write would exceed the quota of bucket {}/{}, which is {quota} bytes",
+                container.account, container.name
             ),
         )),
         _ => Ok(()),
