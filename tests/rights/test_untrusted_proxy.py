@@ -8,6 +8,7 @@ import time
 import pytest
 
 from support.console import ConsoleSession
+from support.daemon import free_addresses
 from support.data import unique
 from support.issuer import service
 from support.policies import document, s3_statement
@@ -110,7 +111,10 @@ def test_the_range_of_a_temporary_url_admits_no_hidden_client(store, shared):
 
 
 def test_only_a_request_for_the_public_url_counts_as_secure(start):
-    store = start("--s3-url", "https://s3.example")
+    [address] = free_addresses(1)
+    store = start("--s3-url", "https://s3.example", "--s3-listen", address)
+    # The server announces its public URL.
+    store.ready["s3"] = f"http://{address}"
     owner = store.user()
     bucket = owner.bucket()
     owner.s3.put_object(Bucket=bucket, Key="k")
