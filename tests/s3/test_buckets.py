@@ -87,7 +87,9 @@ def test_buckets_are_listed_in_pages(main, anonymous):
         main.s3.create_bucket(Bucket=prefix + letter)
     pages = main.s3.get_paginator("list_buckets").paginate(Prefix=prefix, MaxBuckets=2)
     assert ["".join(one["Name"][-1] for one in page["Buckets"]) for page in pages] == ["ab", "c"]
-    assert names(main, BucketRegion="elsewhere") == names(anonymous) == []
+    assert names(main, BucketRegion="elsewhere") == []
+    with raises_s3_error(403, "AccessDenied"):
+        names(anonymous)
     assert main.send("GET", "/?max-buckets=0").error == (400, "InvalidArgument")
 
 
