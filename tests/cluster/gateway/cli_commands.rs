@@ -58,13 +58,13 @@ fn purge_keeps_the_current_version() {
     gateway.command("object purge v one-by-one --keep 2").ok();
     assert_eq!(gateway.version_count("v"), 5 * 3);
     gateway.command("object purge v none --keep 2").assert_error(5, &["none"]);
-    // The newest version of each object stays, and so does the restored version, which is current.
+    // One version of each object stays, and the delete marker. A restored version counts as the newest.
     gateway.command("container purge v --keep 1").ok();
     assert_current_versions();
-    assert_eq!(gateway.version_count("v"), 5 + 1 + 1);
+    assert_eq!(gateway.version_count("v"), 5 + 1);
     gateway.command("container purge v --keep 1 --markers-older-than 0s").ok();
     assert_current_versions();
-    assert_eq!(gateway.version_count("v"), 5);
+    assert_eq!(gateway.version_count("v"), 4);
     let second_purge = gateway.command("container purge v --keep 1 --json").ok().json();
     assert_eq!((&second_purge["versions"], &second_purge["markers"]), (&0.into(), &0.into()));
     assert!(gateway.send("GET", "v/ends", "", b"").header("x-delete-at").is_some());
