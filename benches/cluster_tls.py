@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Measures the cost of TLS between three servers: their CPU time for a request through S3.
 
-The floor is a binary of release 0.5, which sends the same requests in clear. Both clusters have erasure coding 4+2 on
-six directories in TMPDIR, and get the same requests in alternating turns. Use release builds and an idle
+The floor is an older binary that sends the same requests in clear, such as release 0.5. Both clusters have erasure
+coding 4+2 on six directories in TMPDIR, and get the requests in alternating turns. Use release builds and an idle
 machine.
 """
 
@@ -22,7 +22,7 @@ SERVERS, CLIENTS = 3, 8
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("binary")
-    parser.add_argument("plain", help="the binary of release 0.5")
+    parser.add_argument("plain", help="a binary that sends in clear")
     parser.add_argument("--rounds", type=positive, default=3, help="rounds, of which the median is shown (3)")
     options = parser.parse_args()
     with contextlib.ExitStack() as stack:
