@@ -80,7 +80,7 @@ class Hosts:
             daemon.ready()
         self.root.credentials = f"{self.scratch}/credentials.toml"
         self.root.cli("user", "create", "root", "--role", "operator", "--secret-file", str(self.secret),
-                      "--meta", PEERS, "--out", self.root.credentials, *options)
+                      "--meta", PEERS, "--out", self.root.credentials, "--timeout", "1m", *options)
         self.wait_until_ready()
 
     def wait_until_ready(self) -> None:
