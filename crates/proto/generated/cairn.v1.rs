@@ -6675,6 +6675,7 @@ pub struct LoginRequest {
     pub access_key: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[prost(skip_debug)]
 pub struct KeyProofRequest {
     /// The access key ID.
     #[prost(string, tag = "1")]
@@ -6691,6 +6692,7 @@ pub struct KeyProofRequest {
     pub proof: ::prost::alloc::vec::Vec<u8>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[prost(skip_debug)]
 pub struct KeyProofResponse {
     /// Like the client's proof, with "cairn server\n".
     #[prost(bytes = "vec", tag = "1")]
@@ -7295,6 +7297,7 @@ pub struct CheckSecretKeyResponse {
     pub matches: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[prost(skip_debug)]
 pub struct CheckPasswordRequest {
     #[prost(string, tag = "1")]
     pub user: ::prost::alloc::string::String,
