@@ -89,6 +89,18 @@ fn a_requested_sweep_and_a_new_journal_leave_no_removed_value() {
 }
 
 #[test]
+fn a_new_journal_leaves_no_padding_while_a_snapshot_is_open() {
+    let directory = TempDir::new().unwrap();
+    let database = FjallDatabase::open(directory.path(), CONFIG).unwrap();
+    let store = database.partition("a").unwrap();
+    store.write(vec![(vec![1], Some(vec![1]))]).unwrap();
+    store.sync().unwrap();
+    let _snapshot = store.snapshot();
+    database.replace_journal().unwrap();
+    assert!(bytes_on_disk(directory.path()) < 1 << 20);
+}
+
+#[test]
 fn values_that_are_removed_before_a_sync_reach_no_file() {
     let directory = TempDir::new().unwrap();
     let store = open(&directory);

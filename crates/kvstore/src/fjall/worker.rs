@@ -71,9 +71,12 @@ impl EngineWorker<'_> {
     /// deletes those that are no longer needed.
     pub fn pad_journal(&self, bytes: usize) -> Result<()> {
         let padding = self.keyspace(PADDING_KEYSPACE)?;
-        // The second value replaces the first in the flush, so that little reaches a table.
-        padding.insert(PADDING_KEYSPACE, vec![0; bytes])?;
-        padding.insert(PADDING_KEYSPACE, "")?;
+        // In one batch, the second value replaces the first in the memtable, so that no padding reaches a table. A flush
+        // would keep it for an open snapshot, or if it ran before the watermark had advanced.
+        let mut batch = self.database.batch();
+        batch.insert(&padding, PADDING_KEYSPACE, vec![0; bytes]);
+        batch.insert(&padding, PADDING_KEYSPACE, "");
+        batch.commit()?;
         padding.rotate_memtable()?;
         self.wait_until(|| padding.sealed_memtable_count() == 0).map(drop)
     }
