@@ -247,7 +247,10 @@ fn disk_can_return_after_repair_mark_out_or_removal() {
     unplug("removed");
     server.reload(&volumes);
     server.wait_for_problem("cairn volume wipe");
+    let former_share = volumes[3].join("secret.share.replaced-0123abcd");
+    std::fs::write(&former_share, "share").unwrap();
     run(store, &wipe).ok();
+    assert!(!former_share.exists());
     server.reload(&volumes);
     server.wait_until_up(4);
     assert_ne!(read_volume_id(&volumes[3]), id);

@@ -1,6 +1,6 @@
 //! Erases a volume, so that its disk can become a new one.
 
-use crate::{VolumeOpenError, identity::VolumeIdentity, paths::VolumePaths};
+use crate::{SHARE_FILE, VolumeOpenError, identity::VolumeIdentity, paths::VolumePaths};
 use disk::{Disk, OsDisk, replace_file};
 use std::{fs, io, path::Path};
 
@@ -53,6 +53,13 @@ impl OfflineVolume {
         let wipe = || {
             for path in paths.contents() {
                 disk::remove_own(&path)?;
+            }
+            // The shares of former secrets have further endings.
+            for entry in fs::read_dir(paths.root())? {
+                let entry = entry?;
+                if entry.file_name().to_string_lossy().starts_with(SHARE_FILE) {
+                    disk::remove_own(&entry.path())?;
+                }
             }
             replace_file(&OsDisk, &paths.wiped_marker(), b"")?;
             fs::remove_file(paths.identity())?;
