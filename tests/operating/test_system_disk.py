@@ -209,12 +209,14 @@ def test_without_a_quorum_of_copies_objects_are_read_only_and_keys_can_be_revoke
         wait_until("status fails", lambda: "metadata_not_copied" in store.json("cluster", "status")["problem_kinds"])
         with raises_s3_error(503):
             user.client().delete_object(Bucket=bucket, Key="a")
-        store.cairn("key", "delete", leaver.access_key)
+        assert b"is in effect, but" in store.cairn("key", "delete", leaver.access_key, "--timeout", "2s", code=1)
 
         store.stop()
         store.start()
         assert "read-only" in store.cairn("cluster", "status").decode()
         assert get(user, bucket, "a") == body
+        with raises_s3_error(403):
+            leaver.client().list_buckets()
         wait_until("the volumes are down", lambda: store.json("cluster", "status")["volumes"]["down"] == 2)
         store.cairn("volume", "rebuild", 2, 3, "--no-wait")
         user.client().delete_object(Bucket=bucket, Key="a")

@@ -9,7 +9,8 @@
 //! The *members* are the volumes whose copies count. The invariants, each with the module that keeps it:
 //!
 //! 1. A node can start from the bytes that a head names. They are synced and never overwritten (`round`).
-//! 2. A reply waits until its change is copied, and fails if that cannot be done (`gate`).
+//! 2. A reply waits until its change is copied, and fails if that cannot be done. Without any copy, the
+//!    store takes no change, except those that free the space for one (`gate`).
 //! 3. No chunk is deleted before the state that decided so is copied (`gate`).
 //! 4. The members that make a change *copied* overlap with those that allow a takeover, also while the members change
 //!    (`members`).

@@ -1,6 +1,7 @@
 //! A real node on simulated disks, which fail in the order that a seed picks. The checker knows only what clients were
 //! told, and what the status promised.
 
+mod first_copy;
 mod life;
 mod machine;
 

@@ -45,8 +45,14 @@ impl Partition {
         self.check_is_leader()?;
         self.inner.admission.check_log()?;
         let copies = &self.inner.replica.copies;
-        let urgency = self.urgency_of_copy(&command);
-        copies.admit(urgency)?;
+        let urgency = self.urgency_of_copy(&command, request.is_some());
+        if let Err(refusal) = copies.admit(urgency) {
+            if refusal.kind == ErrorKind::Exhausted {
+                // Deleted chunks and the log are then freed early.
+                self.inner.space.note_rejection();
+            }
+            return Err(refusal.into());
+        }
         // The clone counts this command as waiting, for the detection of stalls.
         let waiting = self.inner.progress.commands.clone();
         let appending = self.append(clock, lifetime, writer, request, command);
@@ -58,13 +64,21 @@ impl Partition {
             let applied = *self.inner.replica.applied.borrow();
             self.inner.last_change.fetch_max(applied, Ordering::Relaxed);
         }
-        copies.wait_before_reply(urgency).await?;
+        let copied = copies.wait_before_reply(urgency).await;
+        if copied.is_err() && urgency == Urgency::Revocation && reply.is_ok() {
+            let message = "the revocation is in effect, but too few data disks have a copy of it, \
+                           so the loss of the system disk could undo it: see `cairn status`";
+            return Err(model::Error::indeterminate(message).into());
+        }
+        copied?;
         Ok(reply?)
     }
 
     /// How soon a command must reach the copies that a single server keeps of its metadata on the data disks.
-    fn urgency_of_copy(&self, command: &state::Command) -> Urgency {
+    /// `is_requested` is false for the commands of workers.
+    fn urgency_of_copy(&self, command: &state::Command, is_requested: bool) -> Urgency {
         use state::Command;
+        let copies = &self.inner.replica.copies;
         let is_directory = self.id() == PartitionId::DIRECTORY;
         match command {
             // These occur even if nobody writes, and must not wake the disks. They record the date, the workers'
@@ -82,8 +96,14 @@ impl Partition {
                 Urgency::IfPossible
             }
             _ if is_startup_command(command) => Urgency::IfPossible,
-            _ if is_directory && self.inner.replica.copies.is_starting() => Urgency::IfPossible,
-            // A start from a copy must bring back no deleted user or key.
+            _ if copies.is_starting() && (is_directory || !copies.has_members()) => {
+                Urgency::IfPossible
+            }
+            // A start from any quorum of the copies must bring back no deleted user or key.
+            _ if may_revoke(command) => Urgency::Revocation,
+            _ if copies.lacks_space() && (!is_requested || may_free_space(command)) => {
+                Urgency::IfPossible
+            }
             _ if is_directory => Urgency::BeforeReply,
             _ => Urgency::WithinLag,
         }
@@ -145,6 +165,44 @@ fn is_startup_command(command: &state::Command) -> bool {
             | state::Command::SuspendUnusedGrants(_)
             | state::Command::UpdateNode { .. }
     )
+}
+
+/// Whether a command of the directory can take a right away.
+fn may_revoke(command: &state::Command) -> bool {
+    use state::{Command, PutAccessKey};
+    let changes_key = |put: &PutAccessKey| {
+        matches!(put, PutAccessKey::Existing { .. } | PutAccessKey::Secret { .. })
+    };
+    match command {
+        Command::PutUser(put) => !put.create,
+        Command::PutIdentity(put) => !put.creates(),
+        Command::PutAccessKey(put) => changes_key(put),
+        Command::PutExpiringKey(expiring) => changes_key(&expiring.put),
+        Command::DeleteUser { .. }
+        | Command::DeleteIdentity { .. }
+        | Command::DeleteAccessKey(_)
+        | Command::SetSuspended(_)
+        | Command::EndLogin(_)
+        | Command::DeleteShareLink { .. }
+        | Command::PutKmsKey(..)
+        | Command::DeleteKmsKey { .. }
+        | Command::SetSite(_) => true,
+        _ => false,
+    }
+}
+
+/// Whether a command deletes data, or is one with which an operator tends the disks.
+fn may_free_space(command: &state::Command) -> bool {
+    use state::Command;
+    let changes_rights = matches!(
+        command,
+        Command::PutUser(_)
+            | Command::PutAccessKey(_)
+            | Command::PutExpiringKey(_)
+            | Command::PutDocument(_)
+            | Command::LockObject(_)
+    );
+    !command.grows() && !changes_rights
 }
 
 /// Queues a command and waits for its result, both within one [`DEADLINE`]. A command that is still queued at the

@@ -17,9 +17,7 @@ use super::{
     rights::highest_right,
     rights_cache::{MAX_AGE, RightsCache},
 };
-use crate::{
-    consensus::partition::RequestError, node::Node, service::error_status, storage::copies::Urgency,
-};
+use crate::{consensus::partition::RequestError, node::Node, service::error_status};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use model::{Error, ErrorKind, Protocol, Right};
@@ -196,10 +194,9 @@ impl NodeSupervisor {
         request.extensions_mut().insert(self.cache.clone());
         let is_starting = self.node.copies.is_starting();
         let mut result = audited.run(handler(request)).await;
-        let is_change = !matches!(call.rpc.effect, Effect::Read | Effect::Login);
+        let is_change = !matches!(call.rpc.effect, Effect::Status | Effect::Read | Effect::Login);
         if is_starting && is_change && result.is_ok() {
-            // The commands of a start need no copy, and nothing tells them from those of a user.
-            self.node.copies.wait_before_reply(Urgency::BeforeReply).await?;
+            Box::pin(self.node.copies.wait_before_reply_in_start()).await?;
         }
         if decides_again && result.is_ok() {
             // The handler may have read a newer object than the one that was checked, and its tags or its owner may

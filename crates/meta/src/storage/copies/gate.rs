@@ -10,7 +10,7 @@
 
 use super::CopyFault;
 use diagnosis::CopyStatus;
-use model::{Error, PartitionId, error_condition::volumes_stay_down};
+use model::{Error, ErrorKind, PartitionId, Subject, error_condition::volumes_stay_down};
 use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -32,7 +32,7 @@ const ACTIVE_TIME: Duration = Duration::from_secs(15);
 /// How long a node that wants to join waits for the copies to be erased. Its request is repeated.
 const ERASE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// How long a start waits for the first copies. Those of a large store take longer, and status says so meanwhile.
+/// How long a start waits for the first copies. Those of a large store take longer, and it serves reads meanwhile.
 const FIRST_COPIES_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How soon a command must be copied.
@@ -44,8 +44,10 @@ pub enum Urgency {
     Background,
     /// Before the reply if a quorum works. Without one the command succeeds too, because it may lead to a quorum.
     IfPossible,
-    /// Before the reply. Without a quorum, any one copy will do: an operator must still be able to revoke a key.
+    /// Before the reply. Without a quorum, any one copy will do: an operator must still be able to log in and act.
     BeforeReply,
+    /// By a quorum, before the reply. Without one the command still takes effect, and only its reply fails.
+    Revocation,
     /// By a quorum, within the lag. With a lag, the reply waits only while an uncopied change is older than that.
     WithinLag,
 }
@@ -56,8 +58,13 @@ pub enum Mode {
     /// No volume has a copy, and none is to get one.
     #[default]
     Unused,
-    /// No takeover is possible, because the first copies are not complete, or the last ones are being erased.
+    /// No takeover is possible, and replies do not wait: the last copies are being erased, or the only disk beside the
+    /// system disk has failed before it got one.
     NoMembers,
+    /// No copy is complete yet, so the store is read-only.
+    FirstCopies,
+    /// No data disk has room for a copy. The store takes only the changes that can lead to free space.
+    NoSpace,
     /// A quorum of the members follows the log.
     Copying,
     /// Replies do not wait: the copies are switched off, or the only disk beside the system disk has failed.
@@ -69,6 +76,12 @@ pub enum Mode {
     /// The node has taken its directory over from exactly half of the disks, and the other half may know more. The
     /// store is read-only, and this boot leaves no trace that would count against the other half.
     Provisional,
+}
+
+impl Mode {
+    fn has_members(self) -> bool {
+        !matches!(self, Self::Unused | Self::NoMembers | Self::FirstCopies | Self::NoSpace)
+    }
 }
 
 /// What the copier tells those who wait.
@@ -100,7 +113,27 @@ impl Progress {
             (Mode::Unused | Mode::NoMembers | Mode::Copying | Mode::NotAwaited, _) => true,
             (_, Urgency::Idle | Urgency::Background | Urgency::IfPossible) => true,
             (Mode::NoQuorum, Urgency::BeforeReply) => self.has_working_copy,
-            (Mode::NoQuorum | Mode::SourceFailed | Mode::Provisional, _) => false,
+            _ => false,
+        }
+    }
+
+    /// The error for a command that cannot be copied.
+    fn refusal(&self) -> Error {
+        const READ_ONLY: &str =
+            "the store is read-only while its metadata cannot be copied to the data disks";
+        match self.mode {
+            Mode::NoSpace => Error::new(
+                ErrorKind::Exhausted,
+                Subject::Node,
+                "no data disk has room for a copy of the metadata, so the store accepts only \
+                 deletes of objects: delete objects or other files, or add a disk",
+            ),
+            Mode::FirstCopies => Error::unavailable(
+                "the store is read-only until its metadata is copied to a data disk: see `cairn \
+                 status`",
+            ),
+            _ if self.lacks_disks => volumes_stay_down(READ_ONLY),
+            _ => Error::unavailable(format!("{READ_ONLY}: see `cairn status`")),
         }
     }
 
@@ -203,6 +236,16 @@ impl CopyGate {
         self.mode() == Mode::Provisional
     }
 
+    /// Whether a takeover may be possible.
+    pub fn has_members(&self) -> bool {
+        self.mode().has_members()
+    }
+
+    /// See [`Mode::NoSpace`].
+    pub fn lacks_space(&self) -> bool {
+        self.mode() == Mode::NoSpace
+    }
+
     /// Whether the log's newest entries are neither copied nor acknowledged, so that a later start may drop them.
     pub fn may_be_given_up(&self) -> bool {
         matches!(self.mode(), Mode::SourceFailed | Mode::Provisional)
@@ -231,9 +274,24 @@ impl CopyGate {
         self.wake_copier.notify_one();
     }
 
-    /// Ends the server's start. Waits for the first copies, so that the first reply has copies to wait for.
+    /// Ends the server's start.
     pub async fn finish_start(&self) {
-        if matches!(self.mode(), Mode::Unused | Mode::NoMembers) {
+        self.await_first_copies().await;
+        self.is_starting.store(false, Relaxed);
+    }
+
+    /// Call before the reply to a user's change that began during the start. The start's own commands need no copy,
+    /// and nothing tells them from those of a user.
+    ///
+    /// # Errors
+    /// The change cannot be copied.
+    pub async fn wait_before_reply_in_start(&self) -> Result<(), Error> {
+        self.await_first_copies().await;
+        self.wait_before_reply(Urgency::Revocation).await
+    }
+
+    async fn await_first_copies(&self) {
+        if !self.has_members() {
             self.request_review();
         }
         let mut progress = self.progress.subscribe();
@@ -242,7 +300,6 @@ impl CopyGate {
             let _ = self.wait_before_reply(Urgency::IfPossible).await;
         };
         let _ = tokio::time::timeout(FIRST_COPIES_TIMEOUT, copying).await;
-        self.is_starting.store(false, Relaxed);
     }
 
     /// Call before a command is proposed.
@@ -254,13 +311,10 @@ impl CopyGate {
         if urgency == Urgency::Idle || progress.mode == Mode::Unused {
             return Ok(());
         }
-        if !progress.can_copy(urgency) {
-            const READ_ONLY: &str =
-                "the store is read-only while its metadata cannot be copied to the data disks";
-            return Err(match progress.lacks_disks {
-                true => volumes_stay_down(READ_ONLY),
-                false => Error::unavailable(format!("{READ_ONLY}: see `cairn status`")),
-            });
+        let revokes_locally = urgency == Urgency::Revocation
+            && !matches!(progress.mode, Mode::SourceFailed | Mode::Provisional);
+        if !progress.can_copy(urgency) && !revokes_locally {
+            return Err(progress.refusal());
         }
         drop(progress);
         let now = Instant::now();
@@ -320,7 +374,7 @@ impl CopyGate {
                 return Ok(());
             }
             match mode {
-                Mode::Unused | Mode::NoMembers => return Ok(()),
+                Mode::Unused | Mode::NoMembers | Mode::FirstCopies | Mode::NoSpace => return Ok(()),
                 Mode::Copying => self.request_round(needed, Instant::now()),
                 Mode::NotAwaited | Mode::NoQuorum | Mode::SourceFailed | Mode::Provisional => {
                     let why = "no chunk is deleted while the metadata cannot be copied to the data \
@@ -357,7 +411,9 @@ impl CopyGate {
     /// The store is read-only, or so many copies cannot be erased that a takeover stays possible.
     pub async fn pause(&self) -> Result<CopyPause<'_>, Error> {
         // A store without a quorum must keep the copies that it has.
-        self.admit(Urgency::WithinLag)?;
+        if self.has_members() {
+            self.admit(Urgency::WithinLag)?;
+        }
         self.demand.lock().pauses += 1;
         let pause = CopyPause(self);
         self.request_review();

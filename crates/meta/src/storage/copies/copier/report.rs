@@ -27,7 +27,7 @@ impl Copier {
     pub(super) fn publish(&self) {
         let has_members = !self.record.members.current().is_empty();
         let mode = self.mode();
-        let copied = if mode == Mode::NoMembers { 0 } else { self.copied_sequence() };
+        let copied = if has_members { self.copied_sequence() } else { 0 };
         let heads = self.slots.values().filter_map(|slot| slot.written_head.as_ref());
         let copied_once = heads.map(|head| head.sequence).max().unwrap_or(0);
         // A node with peers, or with all volumes inside the server's data directory, is not expected to have copies.
@@ -57,13 +57,10 @@ impl Copier {
         });
     }
 
-    /// Whether the copies protect the metadata now. Without members, the mode is `NoMembers` while the first copies are
-    /// written or the last ones erased, and otherwise `Unused`.
+    /// Whether the copies protect the metadata now.
     fn mode(&self) -> Mode {
         if self.record.members.current().is_empty() {
-            let may_have_head =
-                |slot: &Slot| slot.is_wanted || (slot.is_examined && !slot.is_erased);
-            if self.slots.values().any(may_have_head) { Mode::NoMembers } else { Mode::Unused }
+            self.mode_without_members()
         } else if self.settings.lag == Lag::Off || (self.is_off && self.has_peers) {
             Mode::NotAwaited
         } else if self.is_off {
@@ -82,20 +79,44 @@ impl Copier {
         }
     }
 
+    fn mode_without_members(&self) -> Mode {
+        let wanted = self.wanted_slots().count();
+        if wanted == 0 {
+            let may_have_head = |slot: &Slot| slot.is_examined && !slot.is_erased;
+            let is_erasing = self.slots.values().any(may_have_head);
+            return if is_erasing { Mode::NoMembers } else { Mode::Unused };
+        }
+        let has_failed = |slot: &Slot| !slot.target.is_working || slot.volume_error().is_some();
+        if !self.wanted_slots().all(has_failed) {
+            Mode::FirstCopies
+        } else if self.wanted_slots().any(Slot::is_full) {
+            Mode::NoSpace
+        } else if wanted == 1 && self.may_go_on_with_system_disk() {
+            Mode::NoMembers
+        } else {
+            Mode::FirstCopies
+        }
+    }
+
     /// Why the node's own files cannot be read or written.
     fn source_error(&self) -> Option<String> {
         let of_rounds = || self.wanted_slots().find_map(Slot::source_error);
         self.node_dir_error.clone().or_else(|| of_rounds().map(ToString::to_string))
     }
 
-    /// Whether the only member has failed, and the store has volumes on the system disk too. The loss of that one disk
-    /// must not stop the store.
+    /// Whether the only member has failed, and the store goes on without it.
     pub(super) fn has_lost_only_other_disk(&self) -> bool {
-        !self.settings.is_on_data_disk
-            && self.record.members.current().len() == 1
+        self.record.members.current().len() == 1
             && !self.has_quorum_where(Slot::is_following)
+            && self.may_go_on_with_system_disk()
+    }
+
+    /// Whether the store has volumes on the system disk, so that the loss of its only other disk must not stop it. A
+    /// disk that is only slow or full is not lost.
+    fn may_go_on_with_system_disk(&self) -> bool {
+        !self.settings.is_on_data_disk
             && self.slots.values().any(|slot| self.is_on_own_disk(slot))
-            && !self.slots.values().any(Slot::is_stuck)
+            && !self.slots.values().any(|slot| slot.is_stuck() || slot.is_full())
     }
 
     /// See [`Progress::is_complete`].
@@ -172,21 +193,32 @@ impl Copier {
                 errors.push(format!("{}: {error}", slot.target.dir.path.display()));
             }
         }
+        let has_failed = |slot: &Slot| !slot.target.is_working || slot.error.is_some();
         let have_all_volumes_failed =
-            !errors.is_empty() && self.wanted_slots().all(|slot| slot.error.is_some());
-        let cause = if errors.is_empty() {
-            let members = self.record.members.current().len();
-            format!("too few of the {members} disks with copies are up to date")
-        } else {
+            self.wanted_slots().next().is_some() && self.wanted_slots().all(has_failed);
+        let members = self.record.members.current().len();
+        let cause = if !errors.is_empty() {
             errors.join("; ")
+        } else if members == 0 {
+            "no data disk works".to_owned()
+        } else {
+            format!("too few of the {members} disks with copies are up to date")
         };
         match mode {
             Mode::Unused | Mode::Copying => None,
-            Mode::NoMembers if self.node_dir_error.is_none() && !have_all_volumes_failed => None,
+            Mode::NoMembers | Mode::FirstCopies
+                if self.node_dir_error.is_none() && !have_all_volumes_failed =>
+            {
+                None
+            }
+            Mode::NoSpace => Some(format!(
+                "{cause}, so the store accepts only deletes, and losing the system disk would need a \
+                 restore. Delete objects or other files, or add a disk"
+            )),
             Mode::NoMembers | Mode::NotAwaited => {
                 Some(format!("{cause}, so losing the system disk would cost recent changes"))
             }
-            Mode::NoQuorum | Mode::SourceFailed => {
+            Mode::FirstCopies | Mode::NoQuorum | Mode::SourceFailed => {
                 Some(format!("{cause}, so the store is read-only"))
             }
             Mode::Provisional => Some(
