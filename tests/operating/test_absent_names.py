@@ -1,5 +1,7 @@
 """A bucket or an account that does not exist is an error, and nothing creates one unasked."""
 
+import re
+
 import pytest
 
 from support.console import ConsoleSession
@@ -60,6 +62,33 @@ def test_the_error_for_a_bucket_of_another_account_names_its_owner(store, main, 
     said = store.cairn("object", "list", f"s3://{bucket}", "--credentials", tmp_path / "ann.toml", code=NOT_FOUND)
     assert b"belongs to" not in said
     assert store.json("bucket", "create", bucket, "-a", "default")["created"]
+
+
+def test_a_tenant_hides_no_bucket_of_another_account_unasked(store, main, bucket, tmp_path):
+    account, own, login = unique("account"), unique("bucket"), ("--credentials", tmp_path / "ann.toml")
+    store.cairn("user", "create", f"{account}:ann", "--role", "admin", "--create-account", "--out", login[1])
+    store.cairn("bucket", "create", own, *login)
+    for line in [f"bucket create {bucket}", f"bucket create {bucket} --lock", f"bucket snapshot {own} {bucket}",
+                 f"object put {bucket} o - --create-bucket"]:
+        said = store.cairn(*line.split(), *login, code=CONFLICT)
+        assert b"another account has" in said and main.account.encode() not in said, line
+    assert store.json("bucket", "create", bucket, "-a", account, *login)["created"]
+    assert not store.json("bucket", "create", bucket, *login)["created"]
+
+
+def test_the_console_creates_only_buckets_with_free_names(store):
+    first, second = unique("account"), unique("account")
+    session = ConsoleSession(store, None, "")
+    session.params = {}
+
+    def create(account, name):
+        return session.post("files", {"container": name}, params={"account": account}).status_code
+
+    for account in (first, second):
+        store.cairn("account", "create", account)
+    assert [create(account, "files") for account in (first, first, second)] == [303, 409, 409]
+    [offered] = re.findall(r"<strong>(files-\d+)</strong>", session.get("files", params={"account": second}).text)
+    assert create(second, offered) == 303
 
 
 def test_the_default_account_always_exists():

@@ -104,6 +104,14 @@ impl Client {
         self.with_connections(self.inner.metadata.within_quotas(), self.inner.chunk_servers.clone())
     }
 
+    /// Returns a client that creates no container whose name another account has in S3, but fails with
+    /// [`Error::Conflict`]. Such a container hides the other bucket from its account's access keys. A client with an
+    /// access key always behaves so.
+    pub fn with_unique_bucket_names(&self) -> Client {
+        let metadata = self.inner.metadata.needing_unique_names();
+        self.with_connections(metadata, self.inner.chunk_servers.clone())
+    }
+
     /// The cluster's feature level as of the cached map, which may be too low.
     #[doc(hidden)]
     pub fn known_level(&self) -> u32 {

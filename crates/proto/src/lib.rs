@@ -35,6 +35,9 @@ pub const QUOTA_HEADER: &str = "x-cairn-quota";
 /// The header that marks a daemon's metadata call as a gateway's, which fills Swift archives itself.
 pub const GATEWAY_HEADER: &str = "x-cairn-gateway";
 
+/// The header with which a user asks to create no container whose name S3 resolves to another account's bucket.
+pub const UNIQUE_NAME_HEADER: &str = "x-cairn-unique-name";
+
 /// The header with which a look-up accepts a response that lacks the changes of the last [`RECENT_READ_AGE`].
 pub const RECENT_READ_HEADER: &str = "x-cairn-recent";
 

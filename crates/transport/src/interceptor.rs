@@ -17,6 +17,7 @@ pub struct AuthInterceptor {
     within_quotas: bool,
     is_gateway: bool,
     accepts_recent: bool,
+    needs_unique_names: bool,
     copy_of: Option<MetadataValue<Binary>>,
     writer: Option<MetadataValue<Binary>>,
     expires: Option<u64>,
@@ -32,6 +33,7 @@ impl AuthInterceptor {
             within_quotas,
             is_gateway: false,
             accepts_recent: false,
+            needs_unique_names: false,
             copy_of: None,
             writer: None,
             expires: None,
@@ -46,6 +48,11 @@ impl AuthInterceptor {
     /// Sets whether the calls accept a recent view in place of a linearizable one.
     pub fn accepting_recent(self, accepts_recent: bool) -> Self {
         Self { accepts_recent, ..self }
+    }
+
+    /// Sets whether a new container needs a name that no other account has in S3.
+    pub fn needing_unique_names(self, needs_unique_names: bool) -> Self {
+        Self { needs_unique_names, ..self }
     }
 
     /// Sets the time after which the calls must change nothing, by the server's clock.
@@ -83,6 +90,11 @@ impl Interceptor for AuthInterceptor {
             request
                 .metadata_mut()
                 .insert(proto::RECENT_READ_HEADER, MetadataValue::from_static("1"));
+        }
+        if self.needs_unique_names {
+            request
+                .metadata_mut()
+                .insert(proto::UNIQUE_NAME_HEADER, MetadataValue::from_static("1"));
         }
         if let Some(source) = &self.copy_of {
             request.metadata_mut().insert_bin(proto::COPY_OF_HEADER, source.clone());

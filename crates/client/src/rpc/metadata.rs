@@ -163,6 +163,8 @@ pub(crate) struct MetadataRpc {
     is_gateway: bool,
     /// Whether look-ups accept a recent view in place of a linearizable one.
     accepts_recent: bool,
+    /// Whether a new container needs a name that no other account has in S3.
+    needs_unique_names: bool,
     /// The source of the copy that the calls make.
     copy_of: Option<Arc<str>>,
     /// When the attempt that this handle sends expires, by its server's clock.
@@ -236,6 +238,7 @@ impl MetadataRpc {
             within_quotas: false,
             is_gateway: false,
             accepts_recent: false,
+            needs_unique_names: false,
             copy_of: None,
             caller: None,
             fails_fast: false,
@@ -296,6 +299,11 @@ impl MetadataRpc {
         Self { accepts_recent: true, ..self.with_deadline(self.absolute_deadline) }
     }
 
+    /// Returns a handle that creates no container whose name another account has in S3.
+    pub(crate) fn needing_unique_names(&self) -> Self {
+        Self { needs_unique_names: true, ..self.with_deadline(self.absolute_deadline) }
+    }
+
     /// Returns a handle whose calls name the source of a copy, for the audit log.
     pub(crate) fn copy_of(&self, source: String) -> Arc<Self> {
         Arc::new(Self {
@@ -329,6 +337,7 @@ impl MetadataRpc {
             within_quotas: self.within_quotas,
             is_gateway: self.is_gateway,
             accepts_recent: self.accepts_recent,
+            needs_unique_names: self.needs_unique_names,
             copy_of: self.copy_of.clone(),
             caller: self.caller.clone(),
             fails_fast: self.fails_fast,
@@ -695,6 +704,7 @@ impl MetadataRpc {
         let credentials = AuthInterceptor::new(bearer, self.trace.as_ref(), self.within_quotas)
             .of_gateway(self.is_gateway)
             .accepting_recent(self.accepts_recent)
+            .needing_unique_names(self.needs_unique_names)
             .copy_of(self.copy_of.as_deref())
             .written_by(writer.as_ref().map(model::Writer::encoded))
             .expiring_at(self.expires);

@@ -271,15 +271,16 @@ impl UserRequest {
         Ok(())
     }
 
-    /// Creates a folder's container.
-    pub async fn create_container(&self, folder: &Folder) -> Result<()> {
+    /// Creates a folder's container, and returns whether it is new.
+    pub async fn create_container(&self, folder: &Folder) -> Result<bool> {
         let Folder { account, container, .. } = folder;
         let creation =
             AccessRequest::new(self.context(), Action::CreateBucket, account, Some(container));
         self.gateway.decide(&creation, &BucketSettings::default())?;
         self.wait_for_rate_limit(account, None).await?;
         self.require_account(account).await?;
-        let is_new = self.client().create_container(account, container).await?;
+        let client = self.client().with_unique_bucket_names();
+        let is_new = client.create_container(account, container).await?;
         if is_new && self.gateway.config.s3.ignore_public_acls {
             // A user who may create buckets need not have the right to configure them.
             let access = ClusterAccess::of_gateway(&self.gateway).for_follow_up();
@@ -289,7 +290,7 @@ impl UserRequest {
             access.client().put_document(&created, block.kind(), stored).await?;
             self.gateway.invalidate_container(account, container);
         }
-        Ok(())
+        Ok(is_new)
     }
 
     /// Evicts the cached users and keys after a change that may have been made.

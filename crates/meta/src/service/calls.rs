@@ -155,7 +155,7 @@ calls! {
     show_policy_change: ShowPolicyChangeRequest => PolicyChange;
     show_revision: LocateRequest => Object;
     locate_revision: LocateRequest => LocateResponse with is_daemon;
-    create_snapshot: CreateSnapshotRequest => CreateSnapshotResponse with calling_user;
+    create_snapshot: CreateSnapshotRequest => CreateSnapshotResponse with creator;
     #[lists] list_snapshot: ListSnapshotRequest => ListObjectsResponse;
     import_version: ImportVersionRequest => Empty with quota_account;
     import_small: ImportSmallRequest => SmallResponse with quota_account;

@@ -48,8 +48,8 @@ pub async fn advice(client: &Client, account: &AccountName, bucket: &ContainerNa
     }
 }
 
-/// Rejects a new bucket in an account that the user has not named, if S3 reaches another account's under this name.
-/// The new bucket would hide that one from the user's access keys.
+/// Rejects a new bucket whose name another account has, with that account's name, if the user may know it. The cluster
+/// rejects it for other users: see [`Client::with_unique_bucket_names`].
 pub async fn check_name_is_free(
     client: &Client,
     account: &AccountName,

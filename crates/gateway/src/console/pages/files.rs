@@ -1,7 +1,7 @@
 //! The buckets of an account, or the welcome page if it has none.
 
 use crate::console::{
-    failure::Result,
+    failure::{AtField, ConsoleError, Result},
     format::{format_bytes, format_number},
     links::{Folder, link},
     markup::{Markup, name},
@@ -13,9 +13,9 @@ use crate::console::{
     sign::sign,
 };
 use askama::Template;
-use client::{AccountName, ContainerEntry, Error, ListedName};
+use client::{AccountName, ContainerEntry, Error, ErrorKind, ListedName};
 use futures::{StreamExt, TryStreamExt, stream};
-use model::{Action, Right};
+use model::{AccountNumber, Action, Right};
 use s3::{
     access::{AccessRequest, decide},
     settings::BucketSettings,
@@ -56,6 +56,7 @@ struct ContainerRow {
 }
 
 struct WelcomeSection {
+    container: String,
     uploads: Markup,
     endpoints: Markup,
     safety: Option<SafetyPanel>,
@@ -98,8 +99,8 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         rows,
     };
     if files.rows.is_empty() && after.is_empty() && !is_unlisted && request.may(Right::Write) {
-        files.start =
-            Some(welcome_section(request, &root_folder(&account, FIRST_CONTAINER.parse()?)).await);
+        let folder = Box::pin(first_folder(request, &account)).await?;
+        files.start = Some(welcome_section(request, &folder).await);
     }
     if request.may(Right::Accounts) {
         files.accounts = Some(accounts(request).await?);
@@ -130,6 +131,16 @@ fn root_folder(account: &AccountName, container: client::ContainerName) -> Folde
     Folder { account: account.clone(), container, prefix: String::new() }
 }
 
+/// Where an account's first upload goes. If another account has the usual name, it gets the account's number.
+async fn first_folder(request: &UserRequest, account: &AccountName) -> Result<Folder> {
+    let mut container: client::ContainerName = FIRST_CONTAINER.parse()?;
+    let existing = request.gateway.bucket_by_name(&container).await?;
+    if existing.is_some_and(|bucket| bucket.account != *account) {
+        container = format!("{container}-{}", AccountNumber::of(account)).parse()?;
+    }
+    Ok(root_folder(account, container))
+}
+
 async fn accounts(request: &UserRequest) -> Result<Vec<(Markup, String)>> {
     let first = request.client().all_accounts().take(PAGE_SIZE as usize);
     let entry = |account: AccountName| {
@@ -150,6 +161,7 @@ async fn welcome_section(request: &UserRequest, folder: &Folder) -> WelcomeSecti
         SafetyPanel { sign: sign(&headline), meaning: headline.meaning }
     });
     WelcomeSection {
+        container: folder.container.to_string(),
         uploads: UploadForm::for_folder(folder, true),
         endpoints: endpoints.markup(),
         safety,
@@ -162,6 +174,12 @@ pub async fn create(request: &UserRequest) -> HandlerResult {
     // Only valid S3 bucket names are accepted: S3 could not reach other containers, so their objects could not be
     // shared.
     s3::route::check_bucket_name(folder.container.as_str())?;
-    request.create_container(&folder).await?;
+    if !request.create_container(&folder).await.at("container")? {
+        let text = format!(
+            "the bucket {} exists already: open it, or choose another name",
+            folder.container
+        );
+        return Err(ConsoleError::new(ErrorKind::AlreadyExists, &text).at("container"));
+    }
     reply::redirect(&folder.link("folder", &[]))
 }

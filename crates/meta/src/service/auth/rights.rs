@@ -132,12 +132,15 @@ pub(crate) fn calling_user<T>(request: &Request<T>) -> Option<model::UserName> {
 pub(crate) struct Creator {
     pub(crate) user: model::UserName,
     pub(crate) has_access_key: bool,
+    /// Whether the user wants no name that another account has in S3.
+    pub(crate) needs_unique_name: bool,
 }
 
 /// The caller, unless it is a daemon or anonymous.
 pub(crate) fn creator<T>(request: &Request<T>) -> Option<Creator> {
     let has_access_key = request.extensions().get::<AdmittedCall>()?.caller.access_key().is_some();
-    Some(Creator { user: calling_user(request)?, has_access_key })
+    let needs_unique_name = request.metadata().contains_key(proto::UNIQUE_NAME_HEADER);
+    Some(Creator { user: calling_user(request)?, has_access_key, needs_unique_name })
 }
 
 /// The right that decides which properties the caller sees. A policy can hide the grants from an admin.

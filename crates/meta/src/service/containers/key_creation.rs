@@ -1,22 +1,30 @@
-//! Keeps a bucket that an access key creates within what S3's CreateBucket would give that key.
+//! Applies the rules of S3's CreateBucket to a bucket that an access key creates, and its unique names to a user who
+//! asks for them.
 
 use super::next_step_id;
-use crate::{consensus::partition::RequestError, service::Services};
+use crate::{
+    consensus::partition::RequestError,
+    service::{Services, auth::rights::Creator},
+};
 use model::{AccountName, ContainerId, ContainerName, DocumentKind, Error, ErrorKind, Subject};
 use s3::settings::{PublicAccess, S3BucketConfig};
 use state::{Command, PutDocument};
 
 impl Services {
-    /// Rejects the name of a new bucket if S3 would. Otherwise the key's data would be out of S3's reach.
+    /// Rejects the name of a new bucket if S3 would. Otherwise the bucket would be out of S3's reach, or hide another.
     pub(super) async fn check_s3_name(
         &self,
         account: &AccountName,
         name: &ContainerName,
+        creator: &Creator,
     ) -> Result<(), RequestError> {
-        if self.has_container(account, name).await? {
+        let follows_s3 = creator.has_access_key || creator.needs_unique_name;
+        if !follows_s3 || self.has_container(account, name).await? {
             return Ok(());
         }
-        if let Err(error) = s3::route::check_bucket_name(name.as_str()) {
+        if creator.has_access_key
+            && let Err(error) = s3::route::check_bucket_name(name.as_str())
+        {
             let message =
                 format!("an access key cannot create the bucket {name}. {}", error.message);
             return Err(Error::invalid(message).into());

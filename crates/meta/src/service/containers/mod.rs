@@ -175,11 +175,11 @@ impl Services {
         creator: Option<Creator>,
     ) -> Result<v1::CreatedResponse, RequestError> {
         let only_locks = matches!(command, Command::LockContainer(LockContainer::Existing(..)));
-        let has_access_key = creator.is_some_and(|creator| creator.has_access_key);
+        let has_access_key = creator.as_ref().is_some_and(|creator| creator.has_access_key);
         if !only_locks {
             self.check_may_create(account, is_replica)?;
-            if has_access_key {
-                Box::pin(self.check_s3_name(account, name)).await?;
+            if let Some(creator) = &creator {
+                Box::pin(self.check_s3_name(account, name, creator)).await?;
             }
         }
         let partition = self.node.partition_for_container(&ContainerId::of(account, name))?;

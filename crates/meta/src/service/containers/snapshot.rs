@@ -4,11 +4,14 @@
 use super::bulk::flush_response;
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, objects::commit::blob_from, parse_container, unexpected_result},
+    service::{
+        Services, auth::rights::Creator, objects::commit::blob_from, parse_container,
+        unexpected_result,
+    },
 };
 use model::{
     AccountName, Container, ContainerId, Description, Error, JobId, ListQuery, ObjectEntry,
-    Properties, Protection, UploadId, UserName, Version, VersionId, level,
+    Properties, Protection, UploadId, Version, VersionId, level,
 };
 use proto::{
     convert::{part_refs_from, properties_from},
@@ -25,7 +28,7 @@ impl Services {
     pub(crate) async fn create_snapshot(
         &self,
         message: v1::CreateSnapshotRequest,
-        setter: Option<UserName>,
+        creator: Option<Creator>,
     ) -> Result<v1::CreateSnapshotResponse, RequestError> {
         let (account, container, id) = parse_container(&message.account, &message.container)?;
         self.check_may_create(&account, false)?;
@@ -35,7 +38,10 @@ impl Services {
         if source.account != account {
             Box::pin(self.require_account(&account)).await?;
         }
-        archive::record_setter(&mut source.properties, setter.as_ref());
+        if let Some(creator) = &creator {
+            Box::pin(self.check_s3_name(&account, &container, creator)).await?;
+        }
+        archive::record_setter(&mut source.properties, creator.as_ref().map(|it| &it.user));
         let command = Command::CreateSnapshot(CreateSnapshot {
             account,
             container,

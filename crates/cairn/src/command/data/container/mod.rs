@@ -79,7 +79,7 @@ struct ContainerView<'a> {
 
 pub async fn run(command: ContainerCommand, output: Output) -> anyhow::Result<Exit> {
     let ContainerCommand { scope, mut action } = command;
-    let (client, mut account) = session::open_with_account(&scope, output).await?;
+    let (mut client, mut account) = session::open_with_account(&scope, output).await?;
     if scope.cid {
         match action {
             ContainerAction::Create { .. } => {
@@ -94,6 +94,9 @@ pub async fn run(command: ContainerCommand, output: Output) -> anyhow::Result<Ex
             session::resolve_container_ids(&client, &account, action.containers_mut()).await?;
     }
     if scope.account.is_none() && !scope.cid {
+        if !matches!(&action, ContainerAction::Snapshot(args) if args.to_account.is_some()) {
+            client = client.with_unique_bucket_names();
+        }
         let new_buckets = match &action {
             ContainerAction::Create { containers, .. } => containers.as_slice(),
             ContainerAction::Snapshot(args) if args.to_account.is_none() && !args.discard => {

@@ -49,7 +49,11 @@ pub async fn run(command: ObjectCommand, output: Output) -> anyhow::Result<Exit>
         return Err(usage!("{option} requires -r, which transfers a whole directory"));
     }
     let by_id = scope.cid;
-    let (client, mut account) = session::open_with_account(&scope, output).await?;
+    let (mut client, mut account) = session::open_with_account(&scope, output).await?;
+    let has_to_account = matches!(&action, ObjectAction::Link(args) if args.to_account.is_some());
+    if scope.account.is_none() && !has_to_account {
+        client = client.with_unique_bucket_names();
+    }
     if by_id {
         if let ObjectAction::Link(args) = &mut action {
             if args.to_account.is_some() {
