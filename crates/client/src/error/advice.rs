@@ -8,19 +8,24 @@ use model::{
 
 impl Error {
     /// Replaces the ID of a missing container with its names. Scripts match the words before the ID, so those stay.
+    /// `name_owner` is the account that has a bucket of this name.
     pub(crate) fn with_container_names(
         mut self,
         account: &AccountName,
         container: &ContainerName,
+        name_owner: Option<&AccountName>,
     ) -> Self {
         if let Self::NoSuchContainer(error) = &mut self {
             let id = ContainerId::of(account, container).to_string();
-            let names = format!(
-                "{container} in account {account}: check both names, or create the bucket with \
-                 `cairn bucket create {} -a {}`",
-                shell_word(container.as_str()),
-                shell_word(account.as_str())
-            );
+            let advice = match name_owner {
+                Some(owner) => format!("s3://{container} belongs to account {owner}"),
+                None => format!(
+                    "check both names, or create the bucket with `cairn bucket create {} -a {}`",
+                    shell_word(container.as_str()),
+                    shell_word(account.as_str())
+                ),
+            };
+            let names = format!("{container} in account {account}: {advice}");
             error.message = error.message.replacen(&id, &names, 1);
         }
         self
@@ -70,7 +75,7 @@ mod tests {
         let message = format!("there is no container {}", ContainerId::of(&account, &container));
         let error = Error::from(model::Error::not_found(Subject::Container, message));
         assert_eq!(
-            error.with_container_names(&account, &container).to_string(),
+            error.with_container_names(&account, &container, None).to_string(),
             "there is no container my photos in account acme: check both names, or create the \
              bucket with `cairn bucket create 'my photos' -a acme`"
         );

@@ -9,6 +9,7 @@ mod expiry;
 mod failover;
 mod inline_limits;
 mod map_cache;
+mod name_owner;
 mod rejection;
 
 pub use caller::WaitingCaller;
@@ -362,16 +363,21 @@ impl MetadataRpc {
         route: CallRoute<'_>,
         failure: proto::v1::Failure,
     ) -> Error {
-        self.final_error(route, Error::from(model::Error::from(failure)))
+        self.final_error(route, Error::from(model::Error::from(failure)), None)
     }
 
     /// Adds the container's names and the trace ID to the error of a call, and tells the request's statistics about an
     /// exceeded quota. A gateway words errors for its own protocol.
-    fn final_error(&self, route: CallRoute<'_>, mut error: Error) -> Error {
+    fn final_error(
+        &self,
+        route: CallRoute<'_>,
+        mut error: Error,
+        name_owner: Option<&AccountName>,
+    ) -> Error {
         if let CallRoute::Container(account, container, _) = route
             && !self.is_gateway
         {
-            error = error.with_container_names(account, container);
+            error = error.with_container_names(account, container, name_owner);
             if self.session.has_access_key() {
                 error = error.with_denied_container(account, container);
             }
@@ -426,7 +432,14 @@ impl MetadataRpc {
         send: SendFn<'a>,
     ) -> BoxFuture<'a, Result<AnyResponse, Error>> {
         let response = self.call_with_retries(route, effect, send);
-        response.map_err(move |error| self.final_error(route, error)).boxed()
+        let explain = move |error: Error| async move {
+            let name_owner = match error {
+                Error::NoSuchContainer(_) => Box::pin(self.name_owner(route)).await,
+                _ => None,
+            };
+            Err(self.final_error(route, error, name_owner.as_ref()))
+        };
+        response.or_else(explain).boxed()
     }
 
     async fn call_with_retries(

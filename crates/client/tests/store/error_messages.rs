@@ -50,6 +50,22 @@ async fn every_call_names_a_missing_container() {
 }
 
 #[tokio::test]
+async fn only_a_user_of_all_accounts_learns_who_has_a_missing_container() {
+    let cluster = StoreFixture::start().await;
+    let tenant = application(&cluster).await;
+    let (name, key) = ("shop".parse().unwrap(), UserKey::generate([3; 32]));
+    cluster.client.users().create(&name, Role::Reseller, &key).await.unwrap();
+    let (acme, theirs) = (account("acme"), container("theirs"));
+    cluster.client.create_container(&account("beta"), &theirs).await.unwrap();
+    for (builder, may_know) in [(Client::builder().user(name, key), true), (tenant, false)] {
+        let client = builder.seed(&cluster.address).build().unwrap();
+        let error = client.show_container(&acme, &theirs).await.unwrap_err().to_string();
+        assert_eq!(error.contains("s3://theirs belongs to account beta"), may_know, "{error}");
+    }
+    cluster.stop().await;
+}
+
+#[tokio::test]
 async fn a_wrong_password_has_a_remedy() {
     let cluster = StoreFixture::start().await;
     let builder = application(&cluster).await.seed(&cluster.address);
