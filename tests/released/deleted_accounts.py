@@ -53,6 +53,8 @@ def may_read(server: Server, account: str) -> bool:
 
 def check(server: Server, old_level: int) -> None:
     """`old_level` is the feature level at which the store was filled."""
+    listed = {row["name"] for row in server.cli("account", "list")}
+    expect("stays" in listed and listed.isdisjoint(DELETED), f"the accounts are {listed}")
     suspended = [*DELETED, EMPTIED] if old_level < 13 else DELETED
     for account in [*DELETED, EMPTIED, "stays"]:
         create_admin(server, account)

@@ -11,7 +11,7 @@ use crate::{
 use kvstore::Read;
 use model::{
     Account, AccountName, AccountNumber, DEFAULT_ACCOUNT, Error, ErrorKind, IdentityKind,
-    Properties, Subject, level, text::shell_word,
+    PartitionId, Properties, Subject, level, text::shell_word,
 };
 use state::{Command, Date, read};
 
@@ -102,6 +102,41 @@ impl Services {
             Box::pin(self.catch_up(directory)).await?;
         }
         self.exists_in_directory(account)
+    }
+
+    /// The accounts after `marker` that exist without a record in `view`, although their slot is in its `partition`.
+    pub(super) fn accounts_without_record(
+        &self,
+        partition: PartitionId,
+        view: &dyn Read,
+        marker: &str,
+    ) -> Result<Vec<AccountName>, RequestError> {
+        let lacks_record = |account: &AccountName| -> Result<bool, RequestError> {
+            Ok(account.as_str() > marker
+                && self.node.partition_id(account.slot())? == partition
+                && find_record(view, account)?.is_none())
+        };
+        let default: AccountName = DEFAULT_ACCOUNT.parse()?;
+        let mut found = Vec::new();
+        if lacks_record(&default)? {
+            found.push(default.clone());
+        }
+        let directory = self.node.directory().local_view();
+        let mut next = Some(0);
+        while let Some(first) = next {
+            let (page, has_more) =
+                read::numbered_accounts(&*directory, first, read::MAX_PAGE_ENTRIES)?;
+            next = page.last().filter(|_| has_more).map(|last| AccountNumber::of(last).get() + 1);
+            for account in page {
+                if account != default
+                    && lacks_record(&account)?
+                    && self.exists_in_directory(&account)?
+                {
+                    found.push(account);
+                }
+            }
+        }
+        Ok(found)
     }
 
     /// Whether the local replica of the directory shows that an account is in use. The last step of a deletion suspends

@@ -153,22 +153,15 @@ impl Services {
         &self,
         message: v1::ListAccountsRequest,
     ) -> Result<v1::ListAccountsResponse, RequestError> {
-        let view = self.node.partition(PartitionId(message.partition))?.linearizable_view().await?;
+        let partition = PartitionId(message.partition);
+        let view = self.node.partition(partition)?.linearizable_view().await?;
         let limit = if message.limit == 0 { MAX_PAGE } else { message.limit.min(MAX_PAGE) };
         let (mut accounts, mut truncated) =
             state::read::list_accounts(&*view, &message.marker, limit)?;
-        let default: AccountName = DEFAULT_ACCOUNT.parse()?;
-        let holds_default =
-            self.node.partition_id(default.slot())? == PartitionId(message.partition);
-        if holds_default
-            && message.marker.as_str() < DEFAULT_ACCOUNT
-            && let Err(position) = accounts.binary_search(&default)
-        {
-            accounts.insert(position, default);
-            truncated |= accounts.len() > limit as usize;
-            accounts.truncate(limit as usize);
-        }
-        let accounts = accounts.into_iter().map(|a| a.to_string()).collect();
+        accounts.extend(self.accounts_without_record(partition, &*view, &message.marker)?);
+        accounts.sort();
+        truncated |= accounts.len() > limit as usize;
+        let accounts = accounts.iter().take(limit as usize).map(ToString::to_string).collect();
         Ok(v1::ListAccountsResponse { accounts, truncated })
     }
 
