@@ -42,6 +42,14 @@ def test_every_new_bucket_blocks_public_acls(store, main):
         assert main.s3.get_public_access_block(Bucket=name)["PublicAccessBlockConfiguration"] == FLAGS, name
 
 
+def test_the_command_line_shows_whether_a_bucket_is_public(store, bucket):
+    place = (bucket, "-a", "main")
+    assert b"public      no\npublic ACLs block\n" in store.cairn("bucket", "show", *place)
+    assert store.json("bucket", "set", *place, "--public")["public"] == {"through": ["S3"], "acls": "ignore"}
+    store.cairn("bucket", "unset", *place, "--public")
+    assert store.json("bucket", "set", *place, "--public-acls", "allow")["public"] == {"through": [], "acls": "allow"}
+
+
 def test_every_way_to_set_a_public_acl_is_rejected(main, s3, bucket):
     place = {"Bucket": bucket, "Key": "k"}
     s3.put_object(**place, ACL="private")

@@ -46,6 +46,7 @@ pub use config::{
     OperatorPair, RateLimits, RemoteConfig, ReplicationTuning, S3Config, SingleSignOnConfig,
     VaultConfig, WebhookConfig,
 };
+pub use console::public_apis;
 pub use env::GatewayEnv;
 pub use model::{Clock, Random};
 pub use objects::{

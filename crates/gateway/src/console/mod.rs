@@ -38,4 +38,4 @@ mod topology;
 mod transfer;
 mod wording;
 
-pub use {request::ConsoleState, serve::handle};
+pub use {public::public_apis, request::ConsoleState, serve::handle};

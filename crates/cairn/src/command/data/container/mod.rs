@@ -25,6 +25,7 @@ use model::{
     AccountName, BucketUsage, Container, ContainerLock, ContainerName, Frozen, PolicyName,
     Properties, Versioning,
 };
+use public::Publicity;
 use serde::Serialize;
 
 /// A deleted container, for `--json`.
@@ -54,6 +55,8 @@ struct ContainerView<'a> {
     lock: Option<ContainerLock>,
     #[serde(skip_serializing_if = "Option::is_none")]
     encryption: Option<DefaultEncryption>,
+    /// Null if the caller cannot read the settings.
+    public: Option<Publicity>,
     quota: Option<u64>,
     /// The lower of `quota` and the limit in the properties.
     #[serde(skip)]
@@ -183,6 +186,7 @@ async fn show(
     let jobs = JobTotals::fetch_for_container(client, &details).await?;
     let encryption = DefaultEncryption::fetch(client, &details).await;
     let mut view = ContainerView::of(&details, jobs, encryption);
+    view.public = Publicity::fetch(client, &details).await;
     view.delete_markers = MarkerCounter::default().count(client, &details).await;
     Ok(output.show(&view, ContainerView::text)?)
 }
@@ -249,6 +253,7 @@ impl<'a> ContainerView<'a> {
             },
             lock: container.lock,
             encryption,
+            public: None,
             quota: container.quota,
             effective_quota: BucketUsage::of(container).quota_bytes,
             uploading: container.uploading,
@@ -291,9 +296,12 @@ impl<'a> ContainerView<'a> {
         let markers = markers.map(|text| format!("deleted     {text}\n")).unwrap_or_default();
         let lock = self.lock.map_or("off".to_owned(), locks::container_text);
         let encryption = self.encryption.as_ref().map(DefaultEncryption::text).unwrap_or_default();
+        let unknown =
+            || "public      unknown: see the bucket's settings in the console\n".to_owned();
+        let public = self.public.as_ref().map_or_else(unknown, Publicity::text);
         format!(
             "bucket      {}\naccount     {}\nid          {}\npolicy      {policy}\n\
-             versioning  {versioning}\nlock        {lock}\n{encryption}quota       {quota}\n\
+             versioning  {versioning}\nlock        {lock}\n{encryption}{public}quota       {quota}\n\
              frozen      {}\nobjects     {} in all versions\n\
              bytes       {} ({}) in all versions\nlive        {} ({}) current\n{markers}{uploading}\
              created     {}\nmodified    {}\n{}{}",

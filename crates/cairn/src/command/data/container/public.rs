@@ -1,6 +1,6 @@
-//! `cairn bucket set --public` and `--public-acls`, and `cairn bucket unset --public`.
+//! `cairn bucket set --public` and `--public-acls`, `cairn bucket unset --public`, and their lines in `cairn bucket show`.
 
-use crate::output::Output;
+use crate::{command::common::session::is_operator, output::Output};
 use anyhow::{Result, ensure};
 use client::Client;
 use model::{AccountName, Container, ContainerName, DocumentKind};
@@ -11,7 +11,51 @@ use s3::{
         mirror::{is_public_in_swift, statements},
     },
 };
+use serde::Serialize;
 use serde_json::{Value, json};
+
+/// How far a bucket is open to strangers, for `--json`.
+#[derive(Serialize)]
+pub struct Publicity {
+    /// The APIs through which the bucket's own settings admit strangers.
+    through: Vec<&'static str>,
+    /// What S3 does with a public ACL: `block`, `ignore` or `allow`.
+    acls: &'static str,
+}
+
+impl Publicity {
+    /// Returns `None` if the caller cannot read the bucket's settings.
+    pub async fn fetch(client: &Client, bucket: &Container) -> Option<Self> {
+        use DocumentKind::{Acl, Ownership, Policy, PublicAccess, Website};
+        if !is_operator(client) {
+            return None;
+        }
+        let mut settings = BucketSettings::default();
+        let kinds = [Acl, Ownership, Policy, PublicAccess, Website];
+        for kind in kinds.into_iter().filter(|kind| bucket.documents.contains_key(kind)) {
+            let stored = client.document(&bucket.account, &bucket.name, kind).await.ok()?;
+            settings.load(kind, stored.as_ref().map(|(_, bytes)| &bytes[..]));
+        }
+        let block = settings.s3_block();
+        let acls = if block.block_acls || !settings.uses_acls() {
+            "block"
+        } else if block.ignore_acls {
+            "ignore"
+        } else {
+            "allow"
+        };
+        Some(Self { through: gateway::public_apis(bucket, &settings), acls })
+    }
+
+    /// The lines in `cairn bucket show`.
+    pub fn text(&self) -> String {
+        let public = match self.through.as_slice() {
+            [] => "no".to_owned(),
+            apis => format!("yes, through {}", apis.join(" and ")),
+        };
+        format!("public      {public}\npublic ACLs {}\n", self.acls)
+    }
+}
 
 /// A bucket, and its settings that concern public access.
 pub struct BucketAccess<'a> {
