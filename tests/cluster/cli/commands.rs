@@ -413,7 +413,8 @@ fn content_and_container_ids_select_their_target() {
         let show_output = ok(&format!("container show {container} --json")).json();
         show_output["id"].as_str().unwrap().to_owned()
     };
-    ok("container create to -a friends");
+    let stderr = ok("container create to -a friends --json").stderr;
+    assert!(stderr.contains("there was no account friends"), "{stderr}");
     let to = {
         let show_output = ok("container show to -a friends --json").json();
         show_output["id"].as_str().unwrap().to_owned()
@@ -427,7 +428,8 @@ fn content_and_container_ids_select_their_target() {
 
     // With versioning off, a delete removes the current version permanently, and hides older
     // ones behind a delete marker.
-    ok("container set c --versioning off");
+    let stderr = ok("container set c --versioning off").stderr;
+    assert!(stderr.contains("the old versions of bucket c stay"), "{stderr}");
     let stdout = ok("object delete c o").stdout;
     let stdout = String::from_utf8(stdout).unwrap();
     assert!(stdout.starts_with("deleted o: delete marker "), "{stdout}");

@@ -135,13 +135,13 @@ pub async fn create(
         };
         Ok(output.show(&view, |view| creation_text("bucket", view.container, view.created))?)
     };
-    let is_new_account = !output.json && missing::is_account_missing(client, account).await;
+    let is_new_account = missing::is_account_missing(client, account).await;
     let mut batch = BatchResults::new(output, containers.len());
     for container in &containers {
         batch.record(create_one(container).await)?;
     }
     if is_new_account && client.show_account(account).await.is_ok() {
-        output.note(&format!("created account {account}"));
+        output.warning(&format!("there was no account {account}, so it was created too"));
     }
     if lock.is_some() {
         warn_if_single_clock(client, output).await;
@@ -157,6 +157,23 @@ async fn warn_of_policy(
 ) {
     let effect = format!("uploads to bucket {container} will fail");
     unworkable::warn_of_policy(client, policy, &effect, output).await;
+}
+
+/// Says what becomes of the versions of a bucket whose versioning was just turned off.
+async fn warn_of_old_versions(
+    client: &Client,
+    account: &AccountName,
+    container: &ContainerName,
+    output: Output,
+) {
+    let shown = client.show_container(account, container).await;
+    if shown.is_ok_and(|bucket| bucket.objects > bucket.live_objects) {
+        output.warning(&format!(
+            "the old versions of bucket {container} stay, and take space, until `cairn bucket purge` \
+             deletes them. An overwrite or a deletion now destroys the current version; with \
+             --versioning paused, the versions that were written with versioning stay"
+        ));
+    }
 }
 
 fn has_quota(properties: &Properties) -> bool {
@@ -232,6 +249,9 @@ pub async fn set(
     if policy.is_some() {
         warn_of_policy(client, &name, policy.as_ref(), output).await;
     }
+    if versioning == Some(Versioning::OFF) {
+        warn_of_old_versions(client, account, &name, output).await;
+    }
     if sets_quota {
         unworkable::warn_of_bucket_quota(client, account, &name, output).await;
     }
@@ -290,6 +310,9 @@ pub async fn unset(
     }
     if policy {
         warn_of_policy(client, &name, None, output).await;
+    }
+    if versioning {
+        warn_of_old_versions(client, account, &name, output).await;
     }
     if public {
         BucketAccess::read(client, account, &name).await?.unpublish(output).await?;
