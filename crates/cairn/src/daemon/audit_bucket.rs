@@ -45,8 +45,7 @@ impl AuditBucket<'_> {
         let name = format!("{name}.jsonl").parse()?;
         let put = self.client.put_object(self.account, self.bucket, &name, lines);
         let put = if self.encrypts { put.encrypt() } else { put };
-        // The setting asks for this bucket.
-        put.autocreate(true).mime_type("application/x-ndjson").await?;
+        put.mime_type("application/x-ndjson").await?;
         Ok(())
     }
 

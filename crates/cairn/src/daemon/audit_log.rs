@@ -94,7 +94,7 @@ impl DaemonAudit {
         let upload_all = async {
             for (time, path) in spawn_blocking(move || log.rotate()).await?? {
                 let (day, _) = time.split_once('T').unwrap_or_default();
-                let encrypts = encrypts(client, account, bucket).await?;
+                let encrypts = prepare_bucket(client, account, bucket).await?;
                 let target = AuditBucket { client, account, bucket, encrypts };
                 let name = format!("{day}/{node}/{time}");
                 if *by_account {
@@ -119,15 +119,21 @@ impl DaemonAudit {
     }
 }
 
-/// Whether the bucket has default encryption, which the library does not apply for daemons.
-async fn encrypts(
+/// Creates the bucket if it is missing. Returns whether it has default encryption, which the library does not apply for
+/// daemons.
+async fn prepare_bucket(
     client: &Client,
     account: &AccountName,
     bucket: &ContainerName,
 ) -> Result<bool, Error> {
     let (kind, mut settings) = (DocumentKind::Encryption, BucketSettings::default());
     let stored = match client.document(account, bucket, kind).await {
-        Err(Error::NoSuchContainer(_) | Error::NoSuchAccount(_)) => None,
+        Err(Error::NoSuchContainer(_) | Error::NoSuchAccount(_)) => {
+            if client.create_container(account, bucket).await? {
+                tracing::info!(%account, %bucket, "created the bucket of the audit log");
+            }
+            None
+        }
         stored => stored?,
     };
     settings.load(kind, stored.as_ref().map(|(_, document)| &document[..]));

@@ -26,7 +26,9 @@ pub async fn accept(bucket: &Bucket, user: &str, discard: bool, save: bool) -> R
             // The source reaches the bucket through S3.
             s3::route::check_bucket_name(name.as_str())
                 .map_err(|_| bucket.error(ErrorKind::Invalid, "would have no valid S3 name"))?;
-            client.create_container(account, name).await?;
+            if client.create_container(account, name).await? {
+                output.note(&printable(&format!("created bucket {name} in account {account}")));
+            }
             replication.accept(&user, discard).await
         }
         other => other,
