@@ -64,8 +64,11 @@ def test_the_login_says_what_to_use_instead_of_an_s3_pair():
 
         assert log_in("configured", "the configured secret").status == 303
         assert log_in(user.access_key, user.password).status == 303
+        store.cairn("key", "set", "configured", "--disable")
         pairs = [(it.access_key, it.secret_key) for it in (user, restricted, disabled)]
         pairs += [("A" * len(user.access_key), user.secret_key), ("main:nobody", "a password")]
+        pairs += [("configured", "the configured secret")]
         # The answers differ only in the name, so they tell nobody whether a key exists.
         [answer] = {log_in(name, secret).html.replace(name, "") for name, secret in pairs}
         assert "is not a password" in answer and "cairn console" in answer and "wrong" not in answer
+        assert "is disabled" in answer

@@ -79,9 +79,10 @@ fn is_exposed(base: &str) -> bool {
 }
 
 /// The answer to any wrong input. It is the same whether or not the name is that of a user or an access key.
-const NOT_ACCEPTED: &str = "No user has this name and password. Enter the name as account:user if you belong to \
-     an account. The secret key of an S3 access key is not a password: enter the password of the key's user, or \
-     run `cairn console` on the server for a login link.";
+const NOT_ACCEPTED: &str = "No user has this name and password, or the access key is disabled or has expired. \
+     Enter the name as account:user if you belong to an account. Only the access key that the server was started \
+     with logs in here. Any other secret key is not a password: enter the password of the key's user, or run \
+     `cairn console` on the server for a login link.";
 
 /// Who has typed a valid name and secret.
 enum Holder {
