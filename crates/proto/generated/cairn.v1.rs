@@ -534,7 +534,7 @@ pub struct Which {
 /// Times are in seconds since 1970.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Condition {
-    #[prost(oneof = "condition::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10")]
+    #[prost(oneof = "condition::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11")]
     pub kind: ::core::option::Option<condition::Kind>,
 }
 /// Nested message and enum types in `Condition`.
@@ -565,6 +565,10 @@ pub mod condition {
         /// Applies to the current version, whichever revision is selected.
         #[prost(message, tag = "10")]
         Latest(super::Precondition),
+        /// Like `covered`, and the revision last became current again at this date, in microseconds; 0
+        /// means never. Needs feature level 15.
+        #[prost(uint64, tag = "11")]
+        StillCovered(u64),
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1662,6 +1666,9 @@ pub struct ImportVersionRequest {
     pub parts: ::prost::alloc::vec::Vec<PartRef>,
     #[prost(message, optional, tag = "10")]
     pub encryption: ::core::option::Option<Encryption>,
+    /// Ignored below feature level 15.
+    #[prost(message, optional, tag = "11")]
+    pub timeline: ::core::option::Option<Timeline>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct DropImportedRequest {

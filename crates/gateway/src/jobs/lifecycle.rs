@@ -182,8 +182,11 @@ impl LifecyclePass<'_> {
         if self.cursor.revisions_done {
             return Ok(true);
         }
-        let mut scan =
-            LifecycleScan::new(self.rules, self.day).with_clock_steps(self.clock_steps.clone());
+        // The map brings the feature level.
+        self.lease.client.cluster().map().await?;
+        let mut scan = LifecycleScan::new(self.rules, self.day)
+            .with_clock_steps(self.clock_steps.clone())
+            .with_feature_level(self.lease.client.known_level());
         for prefix in self.rules.prefixes_of_versions() {
             if !self.cursor.has_passed(prefix) && !self.scan_prefix(prefix, &mut scan).await? {
                 return Ok(false);

@@ -119,6 +119,11 @@ pub enum Condition {
     Covered,
     /// A condition on the current version, whichever revision is selected. Its error is always *precondition*.
     Latest(Precondition),
+    /// As [`Self::Covered`], and the revision has not been current since it was listed (feature level 15).
+    StillCovered {
+        /// The date at which it last became current again, in microseconds since 1970, or 0 if it never did.
+        last_return: u64,
+    },
 }
 
 /// A version or delete marker in a response.

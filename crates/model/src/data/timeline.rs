@@ -84,6 +84,11 @@ impl Timeline {
         self.own_turns().next_back()
     }
 
+    /// The date at which the revision last became current again, or 0 if it never did.
+    pub fn last_return(&self) -> u64 {
+        self.turns.iter().rfind(|turn| turn.kind == TurnKind::Current).map_or(0, |turn| turn.date)
+    }
+
     /// When the revision with this number last became current. "The newest versions" are the highest in this order.
     pub fn recency(&self, version: Version) -> Recency {
         let returns = self.turns.iter().filter(|turn| turn.kind == TurnKind::Current);

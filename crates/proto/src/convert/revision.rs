@@ -118,6 +118,7 @@ impl TryFrom<v1::Condition> for Condition {
             Kind::EndsAt(second) => Self::EndsAt(second),
             Kind::Covered(_) => Self::Covered,
             Kind::Latest(precondition) => Self::Latest(precondition.into()),
+            Kind::StillCovered(last_return) => Self::StillCovered { last_return },
         })
     }
 }
@@ -135,6 +136,7 @@ impl From<Condition> for v1::Condition {
             Condition::EndsAt(second) => Kind::EndsAt(second),
             Condition::Covered => Kind::Covered(Flag {}),
             Condition::Latest(precondition) => Kind::Latest(precondition.into()),
+            Condition::StillCovered { last_return } => Kind::StillCovered(last_return),
         };
         Self { kind: Some(kind) }
     }

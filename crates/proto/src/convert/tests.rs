@@ -121,6 +121,7 @@ fn conditions_and_checksums_round_trip() {
         Size(3),
         EndsAt(4),
         Covered,
+        StillCovered { last_return: 5 },
         Latest(Precondition::Absent),
     ];
     assert_eq!(conditions_from(conditions_to(conditions.clone())), Ok(conditions));

@@ -147,6 +147,7 @@ impl<'a> LifecycleForecast<'a> {
             created: time,
             modified: time,
             last_turn: None,
+            last_return: 0,
             recency: Recency::of_creation(Version(time)),
             lock: Lock::default(),
             data: None,

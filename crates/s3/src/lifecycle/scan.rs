@@ -10,6 +10,7 @@ use model::{
     AuthoredEntry, Condition, Lock, ObjectName, PolicyName, Recency, Tags, Turn, TurnKind, Version,
     Which,
     clock::{ClockSteps, is_future, period_start},
+    level,
 };
 
 /// A listed version or delete marker, as lifecycle rules see it. Times are microseconds since 1970.
@@ -24,6 +25,8 @@ pub struct ListedVersion {
     pub(super) modified: u64,
     /// The last time that it became current again or stopped being current, if its successor does not show that.
     pub(super) last_turn: Option<Turn>,
+    /// When it last became current again, or 0.
+    pub(super) last_return: u64,
     /// Its rank for `NewerNoncurrentVersions`.
     pub(super) recency: Recency,
     pub(super) lock: Lock,
@@ -43,6 +46,7 @@ impl From<AuthoredEntry> for ListedVersion {
             created: entry.created,
             modified: entry.modified,
             last_turn: timeline.last_turn(),
+            last_return: timeline.last_return(),
             recency: timeline.recency(entry.version),
             lock: entry.lock,
             data: (!entry.marker && !entry.drained).then_some((entry.policy, stored_size)),
@@ -127,6 +131,8 @@ pub struct LifecycleScan<'a> {
     rules: &'a LifecycleConfig,
     day: LifecycleDay,
     clock_steps: ClockSteps,
+    /// The cluster's feature level, which limits the conditions.
+    feature_level: u32,
     /// The previous entry.
     previous: Option<ListedVersion>,
     /// The noncurrent versions of that entry's object that were current last, in that order. Their actions wait, because
@@ -146,6 +152,7 @@ impl<'a> LifecycleScan<'a> {
             rules,
             day,
             clock_steps: ClockSteps::default(),
+            feature_level: level::HIGHEST,
             previous: None,
             most_recent: Vec::new(),
             max_rank: rules.most_newer_versions() as usize,
@@ -157,6 +164,11 @@ impl<'a> LifecycleScan<'a> {
     /// Leaves the time that the clock has skipped out of the ages of versions.
     pub fn with_clock_steps(self, clock_steps: ClockSteps) -> Self {
         Self { clock_steps, ..self }
+    }
+
+    /// Uses only the conditions of this feature level.
+    pub fn with_feature_level(self, feature_level: u32) -> Self {
+        Self { feature_level, ..self }
     }
 
     /// Processes the next entry, and adds the actions that are due at `now`.
@@ -228,10 +240,18 @@ impl<'a> LifecycleScan<'a> {
         let rank = rank as u32;
         if self.noncurrent_expired(listed, since, rank, *now) {
             let which = Which::Number(listed.version);
-            due.expired.push(listed.conditional_delete(which, Some(Condition::Covered)));
+            due.expired.push(listed.conditional_delete(which, Some(self.still_noncurrent(listed))));
         } else {
             due.transitions.extend(self.transition(listed, since, rank, *now));
         }
+    }
+
+    /// The condition that a version has been noncurrent ever since it was listed, so that its age still holds.
+    fn still_noncurrent(&self, version: &ListedVersion) -> Condition {
+        if self.feature_level < level::TIMELINES {
+            return Condition::Covered;
+        }
+        Condition::StillCovered { last_return: version.last_return }
     }
 
     fn current_expired(&self, version: &ListedVersion, now: u64) -> bool {
@@ -273,7 +293,11 @@ impl<'a> LifecycleScan<'a> {
         Some(DueTransition {
             key: version.key.clone(),
             version: version.version,
-            condition: if version.current { version.unchanged() } else { Condition::Covered },
+            condition: if version.current {
+                version.unchanged()
+            } else {
+                self.still_noncurrent(version)
+            },
             policy: policy.clone(),
             size: *stored_size,
             class,

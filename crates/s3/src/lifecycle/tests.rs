@@ -59,6 +59,7 @@ fn listed_version(text: &str) -> ListedVersion {
         created: day * DAY + DAY / 2,
         modified: day * DAY + DAY / 2,
         last_turn: period.map(|(_, end)| turn(TurnKind::Noncurrent, end)),
+        last_return: period.map_or(0, |(start, _)| turn(TurnKind::Current, start).date),
         recency: match period {
             Some((start, _)) => turn(TurnKind::Current, start).recency(),
             None => Recency::of_creation(Version(day)),
@@ -118,7 +119,16 @@ fn deletes_are_conditional_on_the_listed_state() {
     let due = due(&(noncurrent("NoncurrentDays", 1) + TWO_DAYS), "a2* a1", 99);
     assert_eq!(due[0].which, Which::Current);
     assert_eq!(due[0].conditions, [Condition::Version(Version(2)), Condition::Modified(216_000)]);
-    assert_eq!(due[1].conditions, [Condition::Version(Version(1)), Condition::Covered]);
+    assert_eq!(
+        due[1].conditions,
+        [Condition::Version(Version(1)), Condition::StillCovered { last_return: 0 }]
+    );
+}
+
+#[test]
+fn the_delete_of_a_restored_version_names_its_last_return() {
+    let due = due(&noncurrent("NoncurrentDays", 1), "a9* a1@3..9", 99);
+    assert_eq!(due[0].conditions[1], Condition::StillCovered { last_return: 3 * DAY + DAY / 2 });
 }
 
 #[test]
@@ -223,7 +233,7 @@ fn scan_finds_due_transitions() {
     }
     let due = scan(&read(&[ON_DAY_TEN, &old]).unwrap(), "a2* a1", 99).transitions;
     assert_eq!(due[0].condition, Condition::Modified(216_000));
-    assert_eq!(due[1].condition, Condition::Covered);
+    assert_eq!(due[1].condition, Condition::StillCovered { last_return: 0 });
 }
 
 #[test]

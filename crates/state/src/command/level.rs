@@ -356,6 +356,7 @@ fn addressing(which: Which, conditions: &[Condition]) -> u32 {
         | Condition::EndsAt(_)
         | Condition::Covered => level::VERSIONS,
         Condition::Latest(latest) => condition(latest),
+        Condition::StillCovered { .. } => level::TIMELINES,
     };
     conditions.iter().map(level).fold(level::VERSIONS, u32::max)
 }

@@ -150,6 +150,20 @@ fn a_version_that_is_current_again_is_not_covered() {
 }
 
 #[test]
+fn a_version_that_was_current_meanwhile_is_not_still_covered() {
+    let mut partition = TestPartition::at_highest_level(Versioning::Unlimited);
+    let [older, _] = [1, 2].map(|size| partition.store(S3, size));
+    let remove_older = |last_return| remove_if(Which::Number(older), StillCovered { last_return });
+    assert_eq!(partition.dry_run_error(remove_older(0)), None);
+    partition.apply_ok(make_current(older, None));
+    let returned = partition.time;
+    assert_eq!(partition.expect_error_kind(remove_older(returned)), ErrorKind::Precondition);
+    partition.store(S3, 3);
+    assert_eq!(partition.expect_error_kind(remove_older(0)), ErrorKind::Precondition);
+    assert_eq!(partition.dry_run_error(remove_older(returned)), None);
+}
+
+#[test]
 fn a_version_is_made_current_and_deleted_in_either_order() {
     for (rules, left) in [(S3, "[3] 2"), (Swift, "3 2")] {
         let mut partition = TestPartition::at_highest_level(Versioning::Unlimited);

@@ -68,6 +68,10 @@ impl AddressedRevision {
         self.revision.as_ref().map(|(number, _)| *number)
     }
 
+    fn last_return(&self) -> Option<u64> {
+        self.revision.as_ref().map(|(_, record)| record.timeline.last_return())
+    }
+
     /// The record, unless the revision is a delete marker.
     fn version(&self) -> Option<&VersionRecord> {
         match &self.revision {
@@ -139,6 +143,9 @@ fn check_all(
             Condition::Size(bytes) => version.is_some_and(|record| record.clear_size() == *bytes),
             Condition::EndsAt(at) => addressed.ends_at == Some(UnixSeconds::from_secs(*at)),
             Condition::Covered => addressed.is_covered,
+            Condition::StillCovered { last_return } => {
+                addressed.is_covered && addressed.last_return() == Some(*last_return)
+            }
             // This condition is on the current version, and has its own rejection.
             Condition::Latest(precondition) => {
                 check_latest(cx, revisions, precondition)?;

@@ -235,6 +235,9 @@ impl Object {
                     !is_current(revision.version)
                         && (may_be_newest || self.newest() != Some(revision.version))
                 }
+                (Condition::StillCovered { .. }, _) => {
+                    unreachable!("no history has this condition")
+                }
                 (_, Some(revision)) if revision.marker => false,
                 (Condition::Etag(tag), Some(revision)) => etag(revision).as_ref() == Some(tag),
                 (Condition::Modified(second), Some(revision)) => {
