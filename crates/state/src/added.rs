@@ -26,6 +26,27 @@ where
     Ok(field.map(|(value, _)| value).unwrap_or_default())
 }
 
+/// The same encoding, for a struct whose own last field is in this encoding, and so provides the reserved option.
+pub(crate) mod extensible {
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+    pub(crate) fn serialize<T, S>(value: &T, serializer: S) -> Result<S::Ok, S::Error>
+    where
+        T: Serialize + Default + PartialEq,
+        S: Serializer,
+    {
+        (*value != T::default()).then_some(value).serialize(serializer)
+    }
+
+    pub(crate) fn deserialize<'de, T, D>(deserializer: D) -> Result<T, D::Error>
+    where
+        T: Deserialize<'de> + Default,
+        D: Deserializer<'de>,
+    {
+        Ok(Option::<T>::deserialize(deserializer)?.unwrap_or_default())
+    }
+}
+
 /// Encodes a record that had no reserved option. It stays in format 1 while the new field is the default.
 pub(crate) fn encode<T: Serialize + Default + PartialEq>(
     record: &impl Serialize,

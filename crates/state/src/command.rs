@@ -56,8 +56,8 @@ pub use replication::{
     HealData, RecordReplication, SetReplica, SetReplication, SyncObject, SyncedVersion,
 };
 pub use revision::{
-    DescribeObject, ImportObject, MakeCurrent, RemoveObject, Reserved, StoreExtras, StoreObject,
-    VersionPayload,
+    DescribeObject, ImportExtras, ImportObject, MakeCurrent, RemoveObject, Reserved, StoreExtras,
+    StoreObject, VersionPayload,
 };
 pub use sites::{SetBucketSite, SetSite, Share};
 pub use snapshot::{

@@ -22,7 +22,7 @@ use entries::VersionCursor;
 use futures::{StreamExt, TryStreamExt, stream};
 use lease::FreezeLease;
 use model::{
-    AccountName, Container, ContainerId, ContainerName, ErrorKind, Frozen, JobId, ObjectEntry,
+    AccountName, AuthoredEntry, Container, ContainerId, ContainerName, ErrorKind, Frozen, JobId,
     ObjectName, Subject, Version,
 };
 use proto::v1::{self, metadata_client::MetadataClient};
@@ -239,7 +239,7 @@ impl SnapshotJob {
     async fn sync_versions(&self) -> Result<u64, Error> {
         let mut source = VersionCursor::of_source(&self.source);
         let mut target = VersionCursor::of_target(&self.target, self.job);
-        let (mut imports, mut drops): (Vec<ObjectEntry>, Vec<(ObjectName, Version)>) =
+        let (mut imports, mut drops): (Vec<AuthoredEntry>, Vec<(ObjectName, Version)>) =
             Default::default();
         let mut imported = 0;
         loop {
@@ -247,7 +247,7 @@ impl SnapshotJob {
                 (None, None) => break,
                 (Some(_), None) => Ordering::Less,
                 (None, Some(_)) => Ordering::Greater,
-                (Some(source), Some(target)) => entries::compare(source, target),
+                (Some(source), Some(target)) => entries::compare(&source.entry, &target.entry),
             };
             let (source_entry, target_entry) = match order {
                 Ordering::Less => (source.take(), None),
@@ -261,7 +261,7 @@ impl SnapshotJob {
                     pair => pair,
                 },
             };
-            drops.extend(target_entry.map(|entry| (entry.name, entry.version)));
+            drops.extend(target_entry.map(|stale| (stale.entry.name, stale.entry.version)));
             imports.extend(source_entry);
             if imports.len() >= BATCH_SIZE || drops.len() >= BATCH_SIZE {
                 imported += imports.len() as u64;
@@ -275,7 +275,7 @@ impl SnapshotJob {
 
     async fn apply_batch(
         &self,
-        imports: Vec<ObjectEntry>,
+        imports: Vec<AuthoredEntry>,
         drops: Vec<(ObjectName, Version)>,
     ) -> Result<(), Error> {
         if !drops.is_empty() {

@@ -38,6 +38,33 @@ async fn fill(client: &Client, acme: &AccountName, stones: &ContainerName) {
 }
 
 #[tokio::test]
+async fn a_snapshot_knows_when_a_restored_version_was_current() {
+    let cluster = StoreFixture::start().await;
+    let (client, acme, stones) = (&cluster.client, account("acme"), container("stones"));
+    client.create_container(&acme, &stones).await.unwrap();
+    client.update_container(&acme, &stones).versioning(Versioning::Unlimited).await.unwrap();
+    let name = object("o");
+    for data in ["good", "mistake"] {
+        client.put_object(&acme, &stones, &name, data).await.unwrap();
+    }
+    let good = versions(client, &acme, &stones).await[1].version;
+    client.make_current(&acme, &stones, &name, good).await.unwrap();
+    client.put_object(&acme, &stones, &name, "later").await.unwrap();
+    let snap = container("snap");
+    client.snapshot_container(&acme, &stones, &acme, &snap).await.unwrap();
+
+    let mut timelines = Vec::new();
+    for container in [&stones, &snap] {
+        let list = client.list_objects(&acme, container).versions(true);
+        let items = list.page_with_writers().await.unwrap().items;
+        let revisions = items.into_iter().filter_map(cairn_client::ListedName::entry);
+        timelines.push(Vec::from_iter(revisions.map(|revision| revision.timeline)));
+    }
+    assert_ne!(timelines[0][2].last_return(), 0);
+    assert_eq!(timelines[0], timelines[1]);
+}
+
+#[tokio::test]
 async fn snapshot_equals_its_source() {
     let cluster = StoreFixture::start().await;
     let (client, acme, stones) = (&cluster.client, account("acme"), container("stones"));

@@ -102,7 +102,8 @@ impl Command {
             Self::DeleteEmptyContainer { rules: protocol, .. } => rules(*protocol),
             Self::ImportObject(command) => body(&command.body)
                 .max(description(&command.description))
-                .max(protection(&command.protection)),
+                .max(protection(&command.extras.protection))
+                .max(timeline(&command.extras.timeline)),
             Self::LockContainer(LockContainer::Existing(_, lock)) => container_lock(*lock),
             Self::LockContainer(LockContainer::New(new, lock)) => {
                 container_lock(*lock).max(versioning(new.versioning))
@@ -250,7 +251,7 @@ impl Command {
     pub fn proposal_level(&self) -> u32 {
         let protection = match self {
             Self::StoreObject(command) => &command.extras.protection,
-            Self::ImportObject(command) => &command.protection,
+            Self::ImportObject(command) => &command.extras.protection,
             Self::CreateUpload(command) => &command.protection,
             _ => return self.level(),
         };
@@ -359,6 +360,10 @@ fn addressing(which: Which, conditions: &[Condition]) -> u32 {
         Condition::StillCovered { .. } => level::TIMELINES,
     };
     conditions.iter().map(level).fold(level::VERSIONS, u32::max)
+}
+
+fn timeline(timeline: &model::Timeline) -> u32 {
+    if *timeline == model::Timeline::default() { 0 } else { level::TIMELINES }
 }
 
 fn description(description: &Description) -> u32 {

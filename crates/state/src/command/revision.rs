@@ -4,7 +4,8 @@
 use super::{Commit, CommitExtent, CommitMode, ImportBody};
 use model::{
     BlobId, Cause, Condition, ContainerId, ContentId, Description, DescriptionChanges, Grant, Hash,
-    JobId, Lock, ObjectName, PolicyName, Protection, Rules, SmallBytes, Version, VersionId, Which,
+    JobId, Lock, ObjectName, PolicyName, Protection, Rules, SmallBytes, Timeline, Version,
+    VersionId, Which,
 };
 use serde::{Deserialize, Serialize};
 
@@ -189,7 +190,17 @@ pub struct ImportObject {
     pub description: Description,
     /// When it expires, in seconds since 1970, once the container is not frozen any more.
     pub delete_at: Option<u64>,
+    /// The fields that came with later feature levels.
+    #[serde(with = "crate::added::extensible")]
+    pub extras: ImportExtras,
+}
+
+/// The fields of [`ImportObject`] that came with later feature levels.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ImportExtras {
     /// Owner, ACL and encryption (feature level 6).
-    #[serde(with = "crate::added")]
     pub protection: Protection,
+    /// When the revision was current (feature level 15).
+    #[serde(with = "crate::added")]
+    pub timeline: Timeline,
 }

@@ -197,6 +197,13 @@ pub fn list_objects_with_writers(
 ) -> Result<Listing<AuthoredEntry>, Failure> {
     let record = container::existing(view, container)?;
     let reader = RevisionReader::new(view, container, record, query.rules)?;
+    page_with_writers(reader, query)
+}
+
+fn page_with_writers(
+    reader: RevisionReader,
+    query: &ListQuery,
+) -> Result<Listing<AuthoredEntry>, Failure> {
     objects::page_of(reader, query, |entry, record| {
         let authorship = record.authorship.unwrap_or_else(Authorship::unknown);
         let mut authored = AuthoredEntry::new(entry, authorship);
@@ -236,7 +243,7 @@ pub fn list_snapshot_target(
     container: &ContainerId,
     job: &JobId,
     query: &ListQuery,
-) -> Result<Listing<ObjectEntry>, Failure> {
+) -> Result<Listing<AuthoredEntry>, Failure> {
     let record = snapshot_target(view, container, job)?;
-    objects::page(RevisionReader::new(view, container, record, query.rules)?, query)
+    page_with_writers(RevisionReader::new(view, container, record, query.rules)?, query)
 }

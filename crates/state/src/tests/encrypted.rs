@@ -110,7 +110,8 @@ fn a_snapshot_has_the_sizes_of_its_source() {
         [(uploads::import(&part), None), (small.clone(), None), (small, Some(drained))]
     {
         let Command::ImportObject(mut import) = command else { unreachable!() };
-        (import.protection, import.body) = (protection(), body.unwrap_or(import.body.clone()));
+        (import.extras.protection, import.body) =
+            (protection(), body.unwrap_or(import.body.clone()));
         let mut partition = initial.clone();
         partition.apply_ok(Command::ImportObject(import));
         let publish =

@@ -112,7 +112,10 @@ pub(super) fn import(part: &StorePart) -> Command {
         policy: "EC22".parse().unwrap(),
         description: Description::default(),
         delete_at: None,
-        protection: acl_and_encryption(KeyHolder::Cluster),
+        extras: crate::ImportExtras {
+            protection: acl_and_encryption(KeyHolder::Cluster),
+            ..Default::default()
+        },
     }))
 }
 

@@ -4,7 +4,9 @@ use crate::{
     Error,
     rpc::{container_handle::ContainerHandle, metadata::call},
 };
-use model::{JobId, ListQuery, ListedName, Listing, ObjectEntry, Version, VersionId};
+use model::{
+    AuthoredEntry, JobId, ListQuery, ListedName, Listing, ObjectEntry, Version, VersionId,
+};
 use proto::v1::{self, metadata_client::MetadataClient};
 use std::{
     cmp::{Ordering, Reverse},
@@ -19,7 +21,7 @@ pub(super) struct VersionCursor {
     handle: ContainerHandle,
     /// The snapshot job, if the container is its hidden target.
     job: Option<JobId>,
-    page: VecDeque<ObjectEntry>,
+    page: VecDeque<AuthoredEntry>,
     next: Option<(String, Option<Version>)>,
 }
 
@@ -38,7 +40,7 @@ impl VersionCursor {
     }
 
     /// Returns the next version without consuming it.
-    pub(super) async fn peek(&mut self) -> Result<Option<&ObjectEntry>, Error> {
+    pub(super) async fn peek(&mut self) -> Result<Option<&AuthoredEntry>, Error> {
         while self.page.is_empty() {
             let Some((marker, marker_version)) = self.next.take() else { break };
             let query = ListQuery {
@@ -60,18 +62,18 @@ impl VersionCursor {
     }
 
     /// Consumes the version that `peek` returned.
-    pub(super) fn take(&mut self) -> Option<ObjectEntry> {
+    pub(super) fn take(&mut self) -> Option<AuthoredEntry> {
         self.page.pop_front()
     }
 
-    async fn list(&self, query: ListQuery) -> Result<Listing<ObjectEntry>, Error> {
+    async fn list(&self, query: ListQuery) -> Result<Listing<AuthoredEntry>, Error> {
         let (metadata, route) = (&self.handle.metadata, self.handle.route());
         let (account, container) =
             (self.handle.account.to_string(), self.handle.container.to_string());
         let query = Some(query.into());
         let response = match self.job {
             None => {
-                let request = v1::ListObjectsRequest { account, container, query, writers: false };
+                let request = v1::ListObjectsRequest { account, container, query, writers: true };
                 call!(metadata, route, Read, MetadataClient::list_objects, request).await?
             }
             Some(job) => {
@@ -92,7 +94,11 @@ pub(super) fn compare(a: &ObjectEntry, b: &ObjectEntry) -> Ordering {
 
 /// Whether a version or delete marker in the target is still a copy of the source's entry with the same number. Changes
 /// of data and metadata update `modified`; the other fields compared here can change while `modified` stays the same.
-pub(super) fn is_copy(source: &ObjectEntry, target: &ObjectEntry) -> bool {
+pub(super) fn is_copy(source: &AuthoredEntry, target: &AuthoredEntry) -> bool {
+    if source.timeline != target.timeline {
+        return false;
+    }
+    let (source, target) = (&source.entry, &target.entry);
     let state = |e: &ObjectEntry| {
         let numbered = matches!(e.id, Some(VersionId::Number(_)));
         (e.modified, e.delete_at, numbered, e.latest, e.current_since, e.current_until)

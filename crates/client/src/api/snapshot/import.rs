@@ -18,17 +18,20 @@ use crate::{
         inline_attempts::InlineAttempts, orphans::OrphanGuard, prepare::prepare_copy,
     },
 };
-use model::{Object, ObjectEntry, Tags, Which};
+use model::{AuthoredEntry, Object, ObjectEntry, Tags, Which};
 use proto::{
-    convert::properties_to,
+    convert::{properties_to, timeline_to},
     v1::{self, metadata_client::MetadataClient, small_response::Outcome},
 };
 use std::sync::Arc;
 
 impl SnapshotJob {
-    pub(super) async fn import(&self, entry: ObjectEntry) -> Result<(), Error> {
+    pub(super) async fn import(&self, revision: AuthoredEntry) -> Result<(), Error> {
+        let AuthoredEntry { entry, timeline, .. } = revision;
+        let timeline = timeline_to(timeline);
         if entry.marker {
-            let request = self.base_request(ObjectEntry { tags: Some(Tags::new()), ..entry });
+            let request =
+                self.base_request(ObjectEntry { tags: Some(Tags::new()), ..entry }, timeline);
             return self.send(self.target.metadata.clone(), request).await;
         }
         let (name, version) = (&entry.name, Which::Number(entry.version));
@@ -45,10 +48,10 @@ impl SnapshotJob {
             locate_revision(&self.source, name, version, LocateMode::Data).await?
         };
         if let Some(parts) = PartPager::of(&self.source, &located.object.entry) {
-            return self.import_parts(&located.object, &parts).await;
+            return self.import_parts(&located.object, timeline, &parts).await;
         }
         let (mut request, attempts) =
-            (self.request_for_object(&located.object), InlineAttempts::default());
+            (self.request_for_object(&located.object, timeline.clone()), InlineAttempts::default());
         if located.small.is_some() {
             if self.import_inline(&located, &request, &attempts).await? {
                 return Ok(());
@@ -57,8 +60,10 @@ impl SnapshotJob {
             // chunks of its own, which the snapshot then shares.
             located = locate_revision(&self.source, name, version, LocateMode::OwnChunks).await?;
             let request_id = request.request_id;
-            request =
-                v1::ImportVersionRequest { request_id, ..self.request_for_object(&located.object) };
+            request = v1::ImportVersionRequest {
+                request_id,
+                ..self.request_for_object(&located.object, timeline)
+            };
         }
         let orphans = OrphanGuard::new(self.client.chunk_servers.clone());
         let source =
@@ -123,14 +128,20 @@ impl SnapshotJob {
 
     /// Imports a multipart version through a new multipart upload. If a failure leaves that upload open, it is aborted
     /// when the target is published or discarded.
-    async fn import_parts(&self, object: &Object, source: &PartPager) -> Result<(), Error> {
+    async fn import_parts(
+        &self,
+        object: &Object,
+        timeline: Option<v1::Timeline>,
+        source: &PartPager,
+    ) -> Result<(), Error> {
         let (entry, job) = (&object.entry, Some(self.job));
         let create = CreateUpload::new(self.target.clone(), &entry.name, job);
         let id = create.policy(entry.policy.clone()).send().await?;
         let target = &UploadHandle::new(self.target.clone(), &entry.name, id);
         let parts = PartsCopy { client: &self.client, source, target, job }.run().await?.parts;
         let (blob, parts) = (id.0.to_vec(), parts.iter().map(Into::into).collect());
-        let request = v1::ImportVersionRequest { blob, parts, ..self.request_for_object(object) };
+        let request =
+            v1::ImportVersionRequest { blob, parts, ..self.request_for_object(object, timeline) };
         self.send(self.target.metadata.clone(), request).await
     }
 
@@ -145,22 +156,31 @@ impl SnapshotJob {
     }
 
     /// The import request for a version, without its data.
-    fn request_for_object(&self, object: &Object) -> v1::ImportVersionRequest {
+    fn request_for_object(
+        &self,
+        object: &Object,
+        timeline: Option<v1::Timeline>,
+    ) -> v1::ImportVersionRequest {
         let tags = Some(object.description.tags.clone());
         v1::ImportVersionRequest {
             properties: properties_to(object.properties.clone()),
             encryption: object.encryption.clone().map(Into::into),
-            ..self.base_request(ObjectEntry { tags, ..object.entry.clone() })
+            ..self.base_request(ObjectEntry { tags, ..object.entry.clone() }, timeline)
         }
     }
 
-    fn base_request(&self, entry: ObjectEntry) -> v1::ImportVersionRequest {
+    fn base_request(
+        &self,
+        entry: ObjectEntry,
+        timeline: Option<v1::Timeline>,
+    ) -> v1::ImportVersionRequest {
         v1::ImportVersionRequest {
             request_id: self.target.metadata.request_id(),
             account: self.target.account.to_string(),
             container: self.target.container.to_string(),
             job: self.job.0.to_vec(),
             entry: Some(entry.into()),
+            timeline,
             ..Default::default()
         }
     }

@@ -14,13 +14,13 @@ use model::{
     Properties, Protection, UploadId, Version, VersionId, level,
 };
 use proto::{
-    convert::{part_refs_from, properties_from},
+    convert::{part_refs_from, properties_from, timeline_from},
     v1,
 };
 use s3::archive;
 use state::{
     Command, CommandResponse, CreateSnapshot, DiscardSnapshot, DropImported, ImportBody,
-    ImportObject, ImportVersion, PublishSnapshot, SelectedParts,
+    ImportExtras, ImportObject, ImportVersion, PublishSnapshot, SelectedParts,
 };
 use std::mem::take;
 
@@ -118,14 +118,10 @@ impl Services {
         let protection =
             Protection { encryption: message.encryption.map(Into::into), ..Protection::default() };
         protection.check()?;
-        let command = import_command(
-            level,
-            target,
-            entry,
-            body,
-            properties_from(message.properties)?,
-            protection,
-        );
+        let timeline = timeline_from(message.timeline.filter(|_| level >= level::TIMELINES))?;
+        let properties = properties_from(message.properties)?;
+        let extras = ImportExtras { protection, timeline };
+        let command = import_command(level, target, entry, body, properties, extras);
         self.propose_write(partition, &message.request_id, command, quota_account).await?;
         Ok(v1::Empty {})
     }
@@ -195,10 +191,10 @@ fn import_command(
     entry: ObjectEntry,
     body: ImportBody,
     properties: Properties,
-    protection: Protection,
+    extras: ImportExtras,
 ) -> Command {
     let ObjectEntry { version, created, modified, delete_at, .. } = entry;
-    if level < level::VERSIONS && protection.is_empty() {
+    if level < level::VERSIONS && extras.protection.is_empty() {
         let ObjectEntry { name: object, policy, mime_type, .. } = entry;
         return Command::ImportVersion(Box::new(ImportVersion {
             container,
@@ -251,6 +247,6 @@ fn import_command(
         policy: entry.policy,
         description,
         delete_at,
-        protection,
+        extras,
     }))
 }

@@ -6,8 +6,8 @@
 
 use super::{container, empty};
 use crate::{
-    CommandResponse, CreateSnapshot, Date, DiscardSnapshot, DropImported, ImportBody, ImportObject,
-    LogTime, MAX_REMOVED, PublishSnapshot, UnixSeconds,
+    CommandResponse, CreateSnapshot, Date, DiscardSnapshot, DropImported, ImportBody, ImportExtras,
+    ImportObject, LogTime, MAX_REMOVED, PublishSnapshot, UnixSeconds,
     compat::format1::pointed_version,
     error::ApplyError,
     kv::{
@@ -91,9 +91,15 @@ pub(crate) fn import_object(
     let version = command.version;
     let record =
         without_body(&command.policy, command.created, command.modified, command.delete_at);
-    let authenticated = cx.is_authenticated(&command.protection);
+    let ImportExtras { protection, timeline } = &command.extras;
+    let authenticated = cx.is_authenticated(protection);
     let mut record =
         with_body(cx, object, &mut container, version, record, &command.body, authenticated)?;
+    record.timeline.clone_from(timeline);
+    // A later version must rank above every turn.
+    if let Some(log_time) = timeline.turns.iter().map(|turn| turn.log_time).max() {
+        reserve_number(cx, Version(log_time))?;
+    }
     // Release 0.1 named the current version with a *pointer*, a version that is recognized by its size and media type.
     record.copied_pointer = pointed_version(record.size, &command.description.media_type).is_some();
     let is_null = match command.id {
@@ -113,8 +119,8 @@ pub(crate) fn import_object(
     };
     revisions::with(cx, &mut container, object, |cx, revisions| {
         revisions.import(cx, (version, record), command.description.clone(), is_null, current)?;
-        if !command.protection.is_empty() {
-            revisions.protect(cx, version, command.protection.clone())?;
+        if !protection.is_empty() {
+            revisions.protect(cx, version, protection.clone())?;
         }
         Ok(())
     })?;

@@ -250,7 +250,7 @@ impl Run {
             policy: entry.policy.clone(),
             description: source.unwrap().description,
             delete_at: entry.delete_at,
-            protection: model::Protection::default(),
+            extras: crate::ImportExtras::default(),
         }))
     }
 }

@@ -55,6 +55,9 @@ impl Run {
             assert!(read::find_container(view, id).unwrap().is_none());
             assert!(read::list_objects(view, id, &query).is_err());
             let page = read::list_snapshot_target(view, id, &job, &query).unwrap();
+            let entries = page.items.into_iter().filter_map(model::ListedName::entry);
+            let items = entries.map(|authored| model::ListedName::Entry(authored.entry)).collect();
+            let page = model::Listing { items, next: page.next };
             (read::show_snapshot_target(view, id, &job).unwrap(), page)
         } else {
             let job = want.job().unwrap_or(model::JobId([9; 16]));

@@ -218,7 +218,7 @@ fn import() -> Command {
         policy: "EC22".parse().unwrap(),
         description: description(ChecksumAlgorithm::Sha1),
         delete_at: Some(9),
-        protection: model::Protection::default(),
+        extras: crate::ImportExtras::default(),
     }))
 }
 
