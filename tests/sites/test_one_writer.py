@@ -275,6 +275,28 @@ def test_a_replica_knows_of_a_restore_that_it_has_not_seen(mirrored):
     assert at(b, admin).read("notes", "page") == b"good"
 
 
+def test_a_former_source_forgets_a_restore_that_it_never_sent(mirrored):
+    a, b, admin = mirrored
+    a.cairn("bucket", "create", "notes", "--versioning", "unlimited", "-a", ACCOUNT)
+    version = admin.s3.put_object(Bucket="notes", Key="page", Body=b"old")["VersionId"]
+    admin.s3.put_object(Bucket="notes", Key="page", Body=b"good")
+    catch_up(a)
+    b.stop()
+    a.cairn("object", "make-current", "notes", "page", "--version", version, "-a", ACCOUNT)
+    a.stop()
+    b.start()
+    replication(b, "failover")
+    at(b, admin).s3.put_object(Bucket="notes", Key="other")
+    good = b.json("bucket", "show", "notes", "-a", ACCOUNT)["modified"]
+    at(b, admin).s3.put_object(Bucket="notes", Key="page", Body=b"garbage")
+    a.start()
+    replication(a, *ACCEPT)
+    catch_up(b)
+    replication(b, *SWITCH)
+    a.cairn("bucket", "rewind", "notes", "--apply", "--to", good, "-a", ACCOUNT)
+    assert admin.read("notes", "page") == b"good"
+
+
 def test_a_user_that_both_sites_declare_with_one_key_is_mirrored(sites, tmp_path):
     a, b = sites
     secret = tmp_path / "secret"

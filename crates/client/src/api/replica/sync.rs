@@ -132,7 +132,8 @@ impl SyncObject {
     /// Also replaces the timeline of a version, if that exists.
     pub fn timeline(mut self, version: Version, timeline: Timeline) -> Self {
         self.request.timeline_of = version.0;
-        self.request.timeline = timeline_to(timeline);
+        // An empty timeline is sent too: it clears the stored one.
+        self.request.timeline = Some(timeline_to(timeline).unwrap_or_default());
         self
     }
 

@@ -6,12 +6,14 @@ use super::{
 };
 use crate::objects::shared::reservation::LISTING_BYTES;
 use model::{
-    ContentId, DetailsPage, DetailsQuery, MAX_DETAILS, ObjectName, Version, VersionPosition,
+    ContentId, DetailsPage, DetailsQuery, MAX_DETAILS, ObjectName, Timeline, Version,
+    VersionPosition,
 };
 use replication::{
     Entry, Page, RangeDigest,
     wire::{self, BATCH_BYTES, MAX_BATCH, Reply},
 };
+use std::collections::BTreeMap;
 
 /// Maximum number of entries in a digest. A source sends ranges in which it has at most 1,000.
 const MAX_DIGEST_ENTRIES: usize = 10_000;
@@ -116,6 +118,24 @@ impl SessionCall<'_> {
                 });
             }
         }
+    }
+
+    /// The timelines at most of these positions, in one read. A source sends consecutive versions of each name, in order.
+    pub async fn stored_timelines(
+        &self,
+        sent: &[(VersionPosition, Timeline)],
+    ) -> Result<BTreeMap<VersionPosition, Timeline>> {
+        let Some((first, _)) = sent.first() else { return Ok(BTreeMap::new()) };
+        let by_name = || sent.chunk_by(|(a, _), (b, _)| a.name == b.name);
+        let newer = Version(first.version.0.saturating_add(1));
+        let query = DetailsQuery {
+            names: by_name().map(|run| run[0].0.name.clone()).collect(),
+            per_name: by_name().map(<[_]>::len).max().unwrap_or(0) as u32,
+            after: Some(VersionPosition { name: first.name.clone(), version: newer }),
+            ..DetailsQuery::default()
+        };
+        let versions = self.read(query).await?.versions;
+        Ok(versions.into_iter().map(|details| (details.position(), details.timeline)).collect())
     }
 
     async fn read(&self, query: DetailsQuery) -> Result<DetailsPage> {

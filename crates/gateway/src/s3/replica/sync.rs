@@ -115,6 +115,12 @@ impl SessionCall<'_> {
             return Err(ReplicaError::rejected("the request has too many timelines"));
         }
         timelines.retain(|(at, _)| self.authorize(&at.name).is_ok());
+        let stored = self.stored_timelines(&timelines).await?;
+        timelines.retain(|(at, sent)| {
+            let Some(stored) = stored.get(at) else { return true };
+            // The replica keeps its own date of the last change in place, if the source has none.
+            *stored != Timeline { edited: sent.edited.or(stored.edited), ..sent.clone() }
+        });
         let session = self.replica.session(self.id);
         for batch in timelines.chunks(CONCURRENT_CHANGES) {
             let mut writes = Vec::new();

@@ -13,7 +13,7 @@ use model::{
     Change, ContentId, DetailsPage, DetailsQuery, FailureReason, MAX_STEP_NAMES, ObjectName,
     Timeline, Version, VersionDetails, VersionPosition,
 };
-use replication::{Entry, Page, Planner};
+use replication::{Action, Entry, Page, Planner};
 
 /// The result of a name in a batch; `None` if it must be sent alone.
 type BatchResult = Option<Result<(), SendError>>;
@@ -79,7 +79,7 @@ async fn send_together(
         let is_small = planner.is_done_down_to(*lowest) && !planned.iter().any(Step::is_large);
         batched.push(is_small.then_some(name));
         if is_small {
-            timelines.extend(changed_timelines(versions, *lowest, &planned));
+            timelines.extend(timelines_to_send(versions, &planned));
             steps.extend(planned);
         }
     }
@@ -90,24 +90,24 @@ async fn send_together(
     Ok(batched.into_iter().map(|name| Some(failures.result_of(name?))).collect())
 }
 
-/// The timelines that the replica may lack after the steps: those of the versions from the `lowest` changed one on, and
-/// of those that the steps write. Entries have no timelines, so the plan does not show which differ.
-fn changed_timelines(
+/// The timelines in which the replica may differ after the steps. Entries have no timelines, so the plan does not show
+/// that. Empty ones count too: a former source has turns that it never sent. Only a write is known to leave none.
+fn timelines_to_send(
     versions: &[VersionDetails],
-    lowest: Option<Version>,
     steps: &[Step],
 ) -> Vec<(VersionPosition, Timeline)> {
     let is_written = |version| {
-        steps.iter().any(|step| step.change.entry().is_some_and(|it| it.version == version))
+        let is_write =
+            |action: &Action| matches!(action, Action::Write(entry) if entry.version == version);
+        steps.iter().any(|step| is_write(&step.change.action))
     };
-    let mut timelines = Vec::new();
-    for details in versions.iter().filter(|details| details.timeline != Timeline::default()) {
-        let version = details.entry.version;
-        if Some(version) >= lowest || is_written(version) {
-            timelines.push((details.position(), details.timeline.clone()));
-        }
+    let is_known_equal = |details: &VersionDetails| {
+        details.timeline == Timeline::default() && is_written(details.entry.version)
+    };
+    if versions.iter().all(is_known_equal) {
+        return Vec::new();
     }
-    timelines
+    versions.iter().map(|details| (details.position(), details.timeline.clone())).collect()
 }
 
 fn first_page(source: &Source, change: &Change) -> u32 {
@@ -136,7 +136,7 @@ async fn send_alone(writer: ReplicaWriter<'_>, change: &Change) -> Result<(), Se
         let mut stored = session.versions(vec![(name.clone(), below)], limit).await?;
         let truncated = page.next.is_some();
         let steps = plan(source, &mut planner, &page.versions, truncated, stored.remove(0));
-        let timelines = changed_timelines(&page.versions, change.lowest, &steps);
+        let timelines = timelines_to_send(&page.versions, &steps);
         writer.apply(steps, &mut failures).await?;
         if !failures.has_stopped(name) {
             session.timelines(timelines).await.map_err(JobError::from)?;
