@@ -98,7 +98,27 @@ def test_a_rewind_restores_tags_acls_and_metadata(store, main, s3, bucket, now, 
         assert s3.get_object_acl(Bucket=bucket, Key=key, VersionId=versions[key])["Grants"] == good[key][-1]
     assert counts(rewind(then)) == {"unchanged": 8}
     rewind(report["began"], "--apply")
-    assert state(main, bucket) == bad
+    # The first rewind has revoked the public grant.
+    assert state(main, bucket) == bad | {"acl": good["acl"]}
+
+
+def test_a_rewind_returns_no_revoked_grant(main, s3, bucket, now, rewind):
+    s3.delete_public_access_block(Bucket=bucket)
+    s3.delete_bucket_ownership_controls(Bucket=bucket)
+    keys = "current", "overwritten", "later"
+    for key in keys:
+        s3.put_object(Bucket=bucket, Key=key, Body=b"good", ACL="public-read")
+    then = now()
+    s3.put_object(Bucket=bucket, Key="later", Body=b"bad", ACL="public-read")
+    for key in keys:
+        s3.put_object_acl(Bucket=bucket, Key=key, ACL="private")
+    s3.put_object(Bucket=bucket, Key="overwritten", Body=b"bad")
+
+    assert counts(rewind(then, "--apply")) == {"restored": 2, "unchanged": 1}
+    for key in keys:
+        assert main.read(bucket, key) == b"good"
+        assert "AllUsers" not in str(s3.get_object_acl(Bucket=bucket, Key=key)["Grants"]), key
+    assert counts(rewind(then)) == {"unchanged": 3}
 
 
 def test_metadata_that_was_not_recorded_fails_the_rewind(store, main, s3, bucket, now, rewind):

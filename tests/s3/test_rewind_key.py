@@ -161,13 +161,36 @@ def test_a_time_before_a_new_store_gives_no_warning_about_an_upgrade(bucket):
     assert "before the creation" in warnings and "upgrade" not in warnings
 
 
-def test_changes_in_place_are_reported_and_fail_the_command(store, bucket):
+def test_the_keys_changes_of_tags_and_acls_are_reverted(bucket: Bucket) -> None:
+    s3, name = bucket.good.s3, bucket.name
+    s3.delete_public_access_block(Bucket=name)
+    s3.delete_bucket_ownership_controls(Bucket=name)
+    versions = {key: bucket.put(bucket.good, key, b"old") for key in ("current", "noncurrent", "overwritten")}
+    bucket.put(bucket.good, "noncurrent", b"old")
+    then = bucket.now()
+    versions["later"] = bucket.put(bucket.good, "later", b"old")
+    for key, version in versions.items():
+        bucket.tag(bucket.leaked, key, VersionId=version)
+        bucket.leaked.s3.put_object_acl(Bucket=name, Key=key, VersionId=version, ACL="public-read")
+    bucket.put(bucket.leaked, "overwritten", b"bad")
+
+    assert counts(bucket.rewind(then)) == counts(bucket.rewind(then, "--apply")) == {"restored": 4, "matched": 4}
+    assert bucket.contents() == dict.fromkeys(versions, b"old")
+    for key, version in versions.items():
+        for which in {}, {"VersionId": version}:
+            assert s3.get_object_tagging(Bucket=name, Key=key, **which)["TagSet"] == []
+            assert "AllUsers" not in str(s3.get_object_acl(Bucket=name, Key=key, **which)["Grants"])
+    assert counts(bucket.rewind(then, "--apply")) == {"unchanged": 4, "matched": 1}
+
+
+def test_changes_in_place_that_stay_are_reported_and_fail_the_command(store, bucket):
     versions = {name: bucket.put(bucket.good, name, b"old") for name in ("current", "hidden", "noncurrent")}
     bucket.put(bucket.good, "noncurrent", b"good")
     then = bucket.now()
     for name, version in versions.items():
-        bucket.tag(bucket.leaked, name, VersionId=version)
-    bucket.tag(bucket.good, "hidden")
+        first, last = (bucket.leaked, bucket.good) if name == "hidden" else (bucket.good, bucket.leaked)
+        bucket.tag(first, name, VersionId=version)
+        bucket.tag(last, name, VersionId=version)
     bucket.put(bucket.leaked, "noncurrent", b"bad")
 
     assert [one["object"] for one in bucket.rewind(then)["edited_objects"]] == ["noncurrent"]

@@ -4,6 +4,7 @@ mod by_key;
 mod current_then;
 mod dates;
 mod history;
+mod in_place;
 mod logins;
 mod object;
 mod report;
@@ -177,7 +178,7 @@ impl RewindContainer {
 
         let rewind =
             ObjectRewind { client: &self.client, container: &container, to, began, applied, key };
-        let mut histories = Histories::new(&self.client, self.listing(), to, key);
+        let mut histories = Histories::new(&self.client, &container, self.listing(), to, key);
         let mut logins = LoginChanges::default();
         let mut running = FuturesUnordered::new();
         let mut result = async {

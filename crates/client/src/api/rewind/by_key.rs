@@ -3,7 +3,10 @@
 //! A revision is *the key's* if the key added it after the time of the rewind. The *run* is the newest unbroken
 //! sequence of such revisions, and the *base* is the revision that was current before the run, whatever its date.
 
-use super::logins::LoginChanges;
+use super::{
+    in_place::{EditReview, Reset},
+    logins::LoginChanges,
+};
 use model::{AccessKeyId, AuthoredEntry, ObjectEntry, TurnKind, Version, Writer, WriterKind};
 
 const CURRENT_EDITED: &str =
@@ -35,7 +38,7 @@ pub(super) enum KeyDecision {
     },
 }
 
-/// A summary of an object's revisions, whose size does not depend on their number.
+/// A summary of an object's revisions. Its size depends only on the number of versions to reset.
 pub(super) struct KeyHistory {
     key: AccessKeyId,
     time: u64,
@@ -47,7 +50,11 @@ pub(super) struct KeyHistory {
     may_rewind_cover_run: bool,
     /// Whether the key added any revision, even one that is dated before the time.
     has_key_written: bool,
-    /// The newest noncurrent version that is not the key's, and that the key changed in place.
+    /// Whether the key changed a version in place that is not its own.
+    has_key_edited: bool,
+    /// What reverts the key's changes of tags and ACLs.
+    pub(super) resets: Vec<Reset>,
+    /// The newest noncurrent version that is not the key's, and that keeps a change in place by the key.
     pub(super) edited_noncurrent: Option<Version>,
     /// Whether the current revision repeats one of the key's revisions.
     pub(super) is_key_change_current: bool,
@@ -78,11 +85,38 @@ impl KeyHistory {
             run: None,
             may_rewind_cover_run: false,
             has_key_written: false,
+            has_key_edited: false,
+            resets: Vec::new(),
             edited_noncurrent: None,
             is_key_change_current: false,
             has_unclear_dates: false,
             is_unattributed: false,
             logins: LoginChanges::default(),
+        }
+    }
+
+    /// Whether the key may have changed a version in place since the time, and has not added it.
+    pub(super) fn may_be_edited_by_key(&self, revision: &AuthoredEntry) -> bool {
+        let Some(edit) = &revision.authorship.edit else { return false };
+        let may_hide_edit = edit.other_writer_date > self.time && !self.is_added_by_key(revision);
+        may_hide_edit || self.is_only_edited_by_key(revision)
+    }
+
+    /// Plans the reset of such a version if nobody else changed it. If no change remains then, the version counts as
+    /// unchanged in [`Self::add`], which must follow.
+    pub(super) fn settle_edit(&mut self, revision: &mut AuthoredEntry, review: EditReview) {
+        let is_key_last = self.is_only_edited_by_key(revision);
+        self.has_key_edited |= is_key_last;
+        let Some(edit) = &mut revision.authorship.edit else { return };
+        if let Some(reset) = review.reset {
+            if !is_key_last || edit.other_writer_date > self.time {
+                return;
+            }
+            self.resets.push(reset);
+        }
+        if review.is_complete {
+            edit.date = 0;
+            edit.other_writer_date = 0;
         }
     }
 
@@ -140,7 +174,9 @@ impl KeyHistory {
 
     /// Whether the key changed the object since the time, or may have by the dates.
     pub(super) fn is_matched(&self) -> bool {
-        self.edited_noncurrent.is_some() || self.decide() != KeyDecision::Untouched
+        self.has_key_edited
+            || self.edited_noncurrent.is_some()
+            || self.decide() != KeyDecision::Untouched
     }
 
     /// The version that reads returned before the run.

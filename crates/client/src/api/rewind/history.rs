@@ -1,12 +1,14 @@
 //! Reduces a listing of all versions to what a rewind needs to know of each object.
 
-use super::{by_key::KeyHistory, current_then::CurrentThen, dates::DateCheck};
+use super::{
+    by_key::KeyHistory, current_then::CurrentThen, dates::DateCheck, in_place::EditReview,
+};
 use crate::{Client, Error, ListObjects};
 use futures::{
     StreamExt, TryStreamExt,
     stream::{BoxStream, Fuse},
 };
-use model::{AccessKeyId, AuthoredEntry, ObjectEntry, ObjectName, Version};
+use model::{AccessKeyId, AuthoredEntry, Container, ObjectEntry, ObjectName, Version};
 use transport::ClusterTime;
 
 /// An object now, and at the time of the rewind.
@@ -22,13 +24,23 @@ pub(super) struct History {
     pub(super) is_modified: bool,
     /// The versions of that time whose tags, ACL, metadata or expiry may have changed since, with the date of the change.
     pub(super) edited: Vec<(Version, u64)>,
+    /// The versions that were current later, and may have lost a grant since.
+    pub(super) edited_later: Vec<Version>,
     /// When the object last got a revision or another current version, or its current version was changed in place.
     pub(super) written: u64,
     /// Present if only one key's changes are reverted.
     pub(super) by_key: Option<Box<KeyHistory>>,
 }
 
+impl History {
+    pub(super) fn is_edited(&self, version: Version) -> bool {
+        self.edited.iter().any(|(edited, _)| *edited == version)
+    }
+}
+
 pub(super) struct Histories {
+    client: Client,
+    container: Container,
     entries: Fuse<BoxStream<'static, Result<AuthoredEntry, Error>>>,
     /// The newest entry of the next object.
     peeked: Option<AuthoredEntry>,
@@ -41,13 +53,22 @@ pub(super) struct Histories {
 impl Histories {
     pub(super) fn new(
         client: &Client,
+        container: &Container,
         listing: ListObjects,
         time: u64,
         key: Option<&AccessKeyId>,
     ) -> Self {
         let entries = listing.versions(true).entries_with_writers();
         let clock = client.inner.metadata.time.clone();
-        Self { entries: entries.fuse(), peeked: None, time, key: key.cloned(), clock }
+        Self {
+            client: client.clone(),
+            container: container.clone(),
+            entries: entries.fuse(),
+            peeked: None,
+            time,
+            key: key.cloned(),
+            clock,
+        }
     }
 
     pub(super) async fn next(&mut self) -> Result<Option<History>, Error> {
@@ -64,17 +85,25 @@ impl Histories {
         let mut current = None;
         let mut written = 0;
         let mut edited = Vec::new();
+        let mut edited_later = Vec::new();
         let mut then = CurrentThen::new(self.time);
         // Whether the first revision after the time is the marker that an expired version left.
         let mut has_expired = false;
         let mut has_reached_time = false;
         let mut dates = DateCheck::new(self.time, self.clock.now().unwrap_or(u64::MAX));
-        while let Some(revision) = self.peeked.take_if(|revision| revision.entry.name == name) {
+        while let Some(mut revision) = self.peeked.take_if(|revision| revision.entry.name == name) {
             if is_set_aside(&revision.entry) {
                 self.peeked = self.entries.try_next().await?;
                 continue;
             }
             if let Some(by_key) = &mut by_key {
+                if by_key.may_be_edited_by_key(&revision)
+                    && let Some(review) =
+                        EditReview::read(&self.client, &self.container, &revision, self.time)
+                            .await?
+                {
+                    by_key.settle_edit(&mut revision, review);
+                }
                 by_key.add(&revision);
             }
             then.add(&revision);
@@ -85,6 +114,10 @@ impl Histories {
             let last_edit = timeline.last_edit(entry.modified, Some(&authorship));
             if !entry.marker && entry.created <= self.time && last_edit > self.time {
                 edited.push((entry.version, last_edit));
+            }
+            let was_current_later = entry.created > self.time || entry.latest;
+            if !entry.marker && was_current_later && last_edit > self.time.max(entry.created) {
+                edited_later.push(entry.version);
             }
             has_reached_time |= entry.created <= self.time;
             if !has_reached_time {
@@ -114,7 +147,17 @@ impl Histories {
             _ => None,
         };
         let is_modified = earlier.as_ref().is_some_and(|entry| entry.modified > self.time);
-        Ok(Some(History { name, current, earlier, obstacle, is_modified, edited, written, by_key }))
+        Ok(Some(History {
+            name,
+            current,
+            earlier,
+            obstacle,
+            is_modified,
+            edited,
+            edited_later,
+            written,
+            by_key,
+        }))
     }
 }
 

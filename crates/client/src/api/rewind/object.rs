@@ -1,8 +1,9 @@
 //! Rewinds one object.
 
 use super::{
-    by_key::KeyDecision,
+    by_key::{KeyDecision, KeyHistory},
     history::{Histories, History},
+    in_place::{Reset, limit_grants},
 };
 use crate::{
     Client, Error, Source,
@@ -11,8 +12,8 @@ use crate::{
 };
 use boxed::boxed;
 use model::{
-    AccessKeyId, Condition, Container, Description, DescriptionChanges, Grant, Notes, Object,
-    ObjectEntry, ObjectName, Precondition, Protection, Subject, Version, Which, redirects_of,
+    AccessKeyId, Condition, Container, Description, Notes, Object, ObjectEntry, ObjectName,
+    Precondition, Protection, Subject, Version, Which, redirects_of,
 };
 
 /// How often a rewind of one key's changes tries an object that is being written.
@@ -87,11 +88,7 @@ impl ObjectRewind<'_> {
             };
             let present =
                 self.client.show_object(account, container, name).version(version).await?;
-            let tags = Some(wanted.description.tags).filter(|it| *it != present.description.tags);
-            let grants = narrowed(present.grants, wanted.grants);
-            if tags.is_none() && grants.is_none() {
-                continue;
-            }
+            let Some(reset) = Reset::between(&present, &wanted) else { continue };
             let is_newer = date > self.began;
             if matches!(outcome, Outcome::Unchanged) {
                 outcome = if is_newer { Outcome::Skipped } else { Outcome::Restored { bytes: 0 } };
@@ -99,13 +96,8 @@ impl ObjectRewind<'_> {
             if is_newer || !self.applied {
                 continue;
             }
-            let changes = DescriptionChanges { tags, ..DescriptionChanges::default() };
-            let mut reset = self.client.set_object_metadata(account, container, name, changes);
-            if let Some(grants) = grants {
-                reset = reset.grants(grants);
-            }
-            match reset.version(version).await {
-                Ok(_) => {}
+            match reset.apply(self.client, self.container, name).await {
+                Ok(()) => {}
                 Err(Error::Denied(_)) => outcome = failed(name, OLD_CHANGE_STAYS),
                 Err(error) => return Err(error),
             }
@@ -114,8 +106,7 @@ impl ObjectRewind<'_> {
     }
 
     async fn rewind(&self, history: &History) -> Result<Outcome, Error> {
-        let History { name, current, earlier, obstacle, is_modified, edited, written, .. } =
-            history;
+        let History { name, current, earlier, obstacle, is_modified, written, .. } = history;
         if let Some(reason) = obstacle {
             return Ok(Outcome::Failed { object: name.clone(), reason: (*reason).to_owned() });
         }
@@ -127,7 +118,7 @@ impl ObjectRewind<'_> {
             return Ok(Outcome::Failed { object: name.clone(), reason });
         }
         if let Some(entry) = earlier
-            && edited.iter().any(|(version, _)| *version == entry.version)
+            && (history.is_edited(entry.version) || !history.edited_later.is_empty())
         {
             return self.rewind_edited(history, entry).await;
         }
@@ -140,7 +131,7 @@ impl ObjectRewind<'_> {
         self.replace(name, earlier.as_ref(), still_current(history)).await
     }
 
-    /// Rewinds an object whose earlier version may have had other tags, another ACL, other metadata or another expiry.
+    /// Rewinds an object whose tags, ACL, metadata or expiry may have changed in place since the time.
     #[boxed]
     async fn rewind_edited(
         &self,
@@ -148,13 +139,21 @@ impl ObjectRewind<'_> {
         entry: &ObjectEntry,
     ) -> Result<Outcome, Error> {
         let present = self.show(entry).await?;
-        let recorded = self.show_then(&entry.name, entry.version).await?;
+        let recorded = if history.is_edited(entry.version) {
+            self.show_then(&entry.name, entry.version).await?
+        } else {
+            Some(present.clone())
+        };
         let is_recorded = recorded.is_some();
         if !is_recorded && history.current == history.earlier {
             return Ok(failed(&entry.name, NOT_RECORDED));
         }
         // A change of the attributes must not keep the data from being restored, nor publish it.
         let mut wanted = recorded.unwrap_or_else(|| Object { grants: None, ..present.clone() });
+        limit_grants(&mut wanted, present.grants.as_deref());
+        if history.current != history.earlier {
+            self.limit_to_later_versions(history, &mut wanted).await?;
+        }
         let now = self.client.inner.metadata.time.now().unwrap_or(self.began);
         if wanted.entry.delete_at.is_some_and(|seconds| seconds <= now / 1_000_000) {
             // The restored version would expire at once.
@@ -178,6 +177,24 @@ impl ObjectRewind<'_> {
         })
     }
 
+    /// Removes the grants that may have been revoked at a later version of the object.
+    async fn limit_to_later_versions(
+        &self,
+        history: &History,
+        wanted: &mut Object,
+    ) -> Result<(), Error> {
+        let Container { account, name: container, .. } = self.container;
+        for &version in &history.edited_later {
+            if wanted.grants.is_none() {
+                break;
+            }
+            let show = self.client.show_object(account, container, &history.name);
+            let later = show.version(version).await?;
+            limit_grants(wanted, later.grants.as_deref());
+        }
+        Ok(())
+    }
+
     /// Reverts the key's changes. An object that changes meanwhile is read again, because the key may be its writer.
     #[boxed]
     async fn revert_with_retries(&self, first: History) -> Result<Outcome, Error> {
@@ -190,7 +207,8 @@ impl ObjectRewind<'_> {
             }
             let listing = self.client.list_objects(&self.container.account, &self.container.name);
             let listing = listing.prefix(object.as_str()).limit(REVISIONS_PER_PAGE);
-            let mut histories = Histories::new(self.client, listing, self.to, self.key);
+            let mut histories =
+                Histories::new(self.client, self.container, listing, self.to, self.key);
             match histories.next().await? {
                 Some(again) if again.name == object => history = again,
                 _ => break,
@@ -202,6 +220,23 @@ impl ObjectRewind<'_> {
 
     async fn revert(&self, history: &History) -> Result<Outcome, Error> {
         let Some(by_key) = &history.by_key else { return Ok(Outcome::Unchanged) };
+        // The resets come first, because the version to restore may be among theirs.
+        if self.applied {
+            for reset in &by_key.resets {
+                reset.apply(self.client, self.container, &history.name).await?;
+            }
+        }
+        Ok(match self.revert_writes(history, by_key).await? {
+            Outcome::Unchanged if !by_key.resets.is_empty() => Outcome::Restored { bytes: 0 },
+            outcome => outcome,
+        })
+    }
+
+    async fn revert_writes(
+        &self,
+        history: &History,
+        by_key: &KeyHistory,
+    ) -> Result<Outcome, Error> {
         let object = history.name.clone();
         let current = history.current.as_ref();
         let target = by_key.target();
@@ -357,18 +392,6 @@ impl ObjectRewind<'_> {
         }
         put.autocreate(false).as_version().condition(condition).await.map(drop)
     }
-}
-
-/// The ACL without the grants that were added since the `earlier` one; `None` if there are none. A revoked grant of an old
-/// version does not return.
-fn narrowed(
-    present: Option<Vec<Grant>>,
-    earlier: Option<Vec<Grant>>,
-) -> Option<Option<Vec<Grant>>> {
-    let present = present?;
-    let allowed = earlier.as_deref().unwrap_or_default();
-    let has_new_grant = present.iter().any(|grant| !grant.is_in(allowed));
-    has_new_grant.then(|| earlier.map(|earlier| Grant::common(&present, &earlier)))
 }
 
 fn failed(object: &ObjectName, reason: &str) -> Outcome {

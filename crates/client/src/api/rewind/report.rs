@@ -48,7 +48,7 @@ pub struct RewindReport {
     pub kept: u64,
     /// The first 1,000 of the kept objects.
     pub kept_objects: Vec<KeptObject>,
-    /// Objects with a noncurrent version that the key changed in place since `to`. No rewind reverts that.
+    /// Objects with a noncurrent version that keeps a change in place by the key since `to`, such as one of its lock.
     pub edited: u64,
     /// The first 1,000 of those.
     pub edited_objects: Vec<EditedObject>,
@@ -143,7 +143,7 @@ impl RewindReport {
     /// Records what an object's history shows, whatever the outcome of its rewind.
     pub(super) fn examine(&mut self, history: &History) {
         let Some(by_key) = &history.by_key else {
-            if !history.edited.is_empty() {
+            if !history.edited.is_empty() || !history.edited_later.is_empty() {
                 self.warn(EDITED);
             }
             return;
@@ -232,7 +232,7 @@ const UNATTRIBUTED: &str = "some changes since that time have no known writer, a
 const MARKED: &str = "objects get a delete marker if they have no version of that time";
 
 const EDITED: &str = "some tags, ACLs or metadata were changed since that time: the objects get the earlier ones, \
-    also grants that were revoked since";
+    but no grant that may have been revoked since";
 
 pub(super) fn warnings(container: &Container, to: u64) -> Vec<String> {
     let all = [

@@ -13,6 +13,8 @@ use proto::v1;
 
 const WRITTEN_AGAIN: &str =
     "the key wrote or deleted the object: disable the key, and run the rewind again";
+const EDITED_AGAIN: &str =
+    "the key changed its tags or ACL: disable the key, and run the rewind again";
 const OLD_VERSION_EDITED: &str = "the key changed an old version in place";
 const UNKNOWN_WRITER: &str = "a change has no known writer";
 
@@ -23,7 +25,8 @@ pub(super) async fn find_concurrent_changes(
     listing: ListObjects,
     report: &mut RewindReport,
 ) -> Result<(), Error> {
-    let mut histories = Histories::new(rewind.client, listing, rewind.to, rewind.key);
+    let mut histories =
+        Histories::new(rewind.client, rewind.container, listing, rewind.to, rewind.key);
     while let Some(history) = histories.next().await? {
         if report.continue_after.as_ref().is_some_and(|last| history.name > *last) {
             break;
@@ -42,6 +45,7 @@ async fn remaining_change(
     let Some(by_key) = &history.by_key else { return Ok(None) };
     Ok(match by_key.decide() {
         KeyDecision::Fail(reason) => Some(reason),
+        _ if !by_key.resets.is_empty() => Some(EDITED_AGAIN),
         _ if by_key.edited_noncurrent.is_some() => Some(OLD_VERSION_EDITED),
         _ if by_key.is_unattributed => Some(UNKNOWN_WRITER),
         KeyDecision::Revert { .. } => {

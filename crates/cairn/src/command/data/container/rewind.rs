@@ -152,7 +152,8 @@ fn counts(report: &RewindReport) -> String {
     for failure in &report.failures {
         text += &item(&failure.object, &failure.reason);
     }
-    text += &row("changed in place", report.edited, ": the key's changes to old versions stay");
+    text +=
+        &row("changed in place", report.edited, ": some of the key's changes to old versions stay");
     for edited in &report.edited_objects {
         text += &item(&edited.object, &format!("version {}", edited.version));
     }
