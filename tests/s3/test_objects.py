@@ -164,9 +164,15 @@ def test_a_storage_class_is_a_policy(key):
     assert "StorageClass" not in key.head_object() and key.read() == b"abc"
 
 
-def test_an_instant_class_of_aws_without_a_policy_is_standard(s3, bucket, key):
+def test_an_instant_class_of_aws_without_a_policy_is_only_a_name(s3, bucket, key):
     key.put_object(StorageClass="STANDARD_IA")
+    assert (key.head_object()["StorageClass"], key.head_object()["Metadata"]) == ("STANDARD_IA", {})
+    key.copy_object(CopySource=key.names, StorageClass="ONEZONE_IA")
+    assert key.get_object_attributes(ObjectAttributes=["StorageClass"])["StorageClass"] == "ONEZONE_IA"
+    key.copy_object(CopySource=key.names, StorageClass="STANDARD")
+    assert "StorageClass" not in key.head_object()
     Key(s3, bucket, "parts").upload(b"abc", StorageClass="REDUCED_REDUNDANCY").complete()
+    assert s3.head_object(Bucket=bucket, Key="parts")["StorageClass"] == "REDUCED_REDUNDANCY"
     assert [entry["StorageClass"] for entry in s3.list_objects_v2(Bucket=bucket)["Contents"]] == ["STANDARD"] * 2
     with raises_s3_error(400, "InvalidStorageClass") as response:
         key.put_object(StorageClass="DEEP_ARCHIVE")

@@ -2,7 +2,10 @@
 
 use crate::{
     http::headers,
-    s3::{bucket_lookup::S3Bucket, object::fields},
+    s3::{
+        bucket_lookup::S3Bucket,
+        object::{class, fields},
+    },
 };
 use client::{Checksum, ObjectName, Part, Upload, UserName};
 use http::HeaderMap;
@@ -18,10 +21,8 @@ pub fn write_upload(
     let owner = bucket.settings.owner(bucket.account(), upload.protection.owner.as_ref());
     let initiator = upload.initiator.as_ref().and_then(UserName::account).unwrap_or(owner);
     xml.text("UploadId", upload.id).account("Initiator", initiator).account("Owner", owner);
-    xml.text(
-        "StorageClass",
-        classes.class_of(&upload.policy, upload.created, bucket.storage_policy()),
-    );
+    let class = classes.class_of(&upload.policy, upload.created, bucket.storage_policy());
+    xml.text("StorageClass", class::or_requested(class, &upload.description));
     if let Some(kind) = &upload.description.checksum {
         xml.text("ChecksumAlgorithm", checksum::name(kind.algorithm));
         xml.text("ChecksumType", checksum::kind(kind));

@@ -11,7 +11,7 @@ use crate::{
         bucket_lookup::S3Bucket,
         call::S3Call,
         error::{Result, S3Error, S3Result},
-        object::{conditions, data_keys, fields},
+        object::{class, conditions, data_keys, fields},
         response,
     },
 };
@@ -45,8 +45,8 @@ pub async fn attributes(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     if requested.contains(&"ObjectParts") {
         write_parts(&mut xml, call, &access, &resolved).await?;
     }
-    let (entry, classes) = (&resolved.object.entry, call.gateway.storage_classes().await?);
-    let class = classes.class_of(&entry.policy, entry.created, bucket.storage_policy());
+    let classes = call.gateway.storage_classes().await?;
+    let class = class::of(&resolved.object, &classes, bucket);
     xml.optional("StorageClass", requested.contains(&"StorageClass").then_some(class));
     if requested.contains(&"ObjectSize") && !resolved.data.is_open_ended {
         xml.text("ObjectSize", resolved.data.size);

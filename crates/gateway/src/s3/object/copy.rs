@@ -78,8 +78,10 @@ fn inherit(
     let source_metadata = &object.description;
     if !replaces(&call.headers, METADATA_DIRECTIVE)? {
         copy.media_type.clone_from(&source_metadata.media_type);
-        copy.properties.clone_from(&source_metadata.properties);
-        copy.properties.retain(|key, _| !internal_metadata::is_internal(key));
+        // The storage class is an internal property, and comes from the request.
+        copy.properties.retain(|key, _| internal_metadata::is_internal(key));
+        let inherited = source_metadata.properties.clone().into_iter();
+        copy.properties.extend(inherited.filter(|(key, _)| !internal_metadata::is_internal(key)));
         // A redirect belongs to one key, and is never copied.
         copy.headers.retain(|header, _| *header == Header::Redirect);
         copy.headers.extend(

@@ -6,10 +6,10 @@ use crate::{
         bucket_lookup::S3Bucket,
         call::S3Call,
         error::Result,
-        object::{data_keys, metadata, write_context},
+        object::{class, data_keys, metadata, write_context},
     },
 };
-use client::{ChecksumAlgorithm, PolicyName};
+use client::ChecksumAlgorithm;
 use s3::{
     describe,
     object::{condition, lock},
@@ -18,13 +18,14 @@ use s3::{
 /// Parses a request's headers into a new version's attributes.
 pub async fn from_request(call: &S3Call, bucket: &S3Bucket) -> Result<VersionDraft> {
     let key = data_keys::choose(call, bucket).await?;
+    let mut description = metadata::read(&call.headers)?;
     let draft = VersionDraft {
-        description: metadata::read(&call.headers)?,
         delete_at: None,
         lock: lock::from_headers(&call.headers, &bucket.container, call.now())?,
         key,
         protection: call.owner_and_acl(bucket).await?,
-        policy: policy(call).await?,
+        policy: class::choose(call, &mut description).await?,
+        description,
         context: write_context::from_request(call, bucket, condition::for_write(&call.headers)?),
     };
     let grants = draft.protection.grants.as_deref();
@@ -40,12 +41,4 @@ pub async fn from_request(call: &S3Call, bucket: &S3Bucket) -> Result<VersionDra
 /// The checksum algorithm requested for a copy or a multipart upload.
 pub fn checksum_algorithm(call: &S3Call) -> Result<Option<ChecksumAlgorithm>> {
     Ok(call.header("x-amz-checksum-algorithm")?.map(s3::checksum::algorithm).transpose()?)
-}
-
-/// The policy for the requested storage class. `None` stands for the bucket's policy.
-async fn policy(call: &S3Call) -> Result<Option<PolicyName>> {
-    match call.header("x-amz-storage-class")? {
-        None | Some("") => Ok(None),
-        Some(class) => Ok(call.gateway.storage_classes().await?.for_write(class)?.cloned()),
-    }
 }

@@ -15,7 +15,7 @@ use crate::{
         call::S3Call,
         error::{Result, S3Error, S3Result},
         object::{
-            conditions, data_keys,
+            class, conditions, data_keys,
             fields::{self, LifecycleSubject},
             restore,
         },
@@ -140,8 +140,7 @@ async fn object_headers(
     headers.insert(header::ACCEPT_RANGES, HeaderValue::from_static("bytes"));
     fields::set_version_id(&mut headers, fields::version_id(resolved));
     let classes = call.gateway.storage_classes().await?;
-    let class =
-        classes.class_of(&object.entry.policy, object.entry.created, bucket.storage_policy());
+    let class = class::of(object, &classes, bucket);
     if class != storage_class::STANDARD {
         headers::set(&mut headers, "x-amz-storage-class", class);
     }

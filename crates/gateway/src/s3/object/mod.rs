@@ -1,6 +1,7 @@
 //! Operations on objects, and the steps that uploads share with them.
 
 pub mod attributes;
+pub mod class;
 pub mod conditions;
 pub mod copy;
 pub mod copy_source;
