@@ -160,6 +160,9 @@ pub trait UserSupervisor: Supervisor {
         false
     }
 
+    /// Whether a token needs the endorsement of [`TokenKey::endorse`].
+    fn needs_endorsements(&self) -> bool;
+
     /// Records that the gate rejected a call.
     fn record_rejection<'a>(
         &'a self,
@@ -275,14 +278,19 @@ impl Gate {
         &self,
         headers: &HeaderMap,
     ) -> Result<(Caller, Option<Box<Delegation>>), Error> {
-        let credential = headers.get(header::AUTHORIZATION);
-        let Some(credential) = credential else { return Ok((Caller::Anonymous, None)) };
+        if !headers.contains_key(header::AUTHORIZATION) {
+            return Ok((Caller::Anonymous, None));
+        }
         if self.daemon_key.presented(headers).is_some() {
             return Ok((Caller::Daemon, None));
         }
-        let token = credential.to_str().ok().and_then(|text| text.strip_prefix("Bearer "));
+        let values = headers.get_all(header::AUTHORIZATION).into_iter();
+        let credentials = values.filter_map(|value| value.to_str().ok()?.strip_prefix("Bearer "));
+        let mut words = credentials.flat_map(|credential| credential.split(' '));
+        let token = words.next();
+        let endorsement = words.next().unwrap_or_default();
         let verified = match (token, &self.users) {
-            (Some(token), Some((key, now, _))) => {
+            (Some(token), Some((key, now, supervisor))) => {
                 // The time is needed to check the expiry. Without it, return *unavailable*, so that the client retries
                 // at another node.
                 let now = now().ok_or_else(|| {
@@ -291,7 +299,9 @@ impl Gate {
                          the cluster's time from a leader",
                     )
                 })?;
-                key.verify_delegated(token, now)
+                let is_accepted =
+                    !supervisor.needs_endorsements() || key.is_endorsed(token, endorsement);
+                key.verify_delegated(token, now).filter(|_| is_accepted)
             }
             _ => None,
         };
@@ -341,9 +351,9 @@ impl From<&Bearer> for Bearer {
 }
 
 impl Bearer {
-    /// Sends this token from now on.
+    /// Sends this token from now on. Its endorsement goes into a second header, which a node of 0.5 does not read.
     pub fn set(&self, token: &str) {
-        *self.0.write() = Vec::from_iter(EncodedCredential::new(token));
+        *self.0.write() = token.split(' ').filter_map(EncodedCredential::new).collect();
     }
 
     pub(crate) fn is_set(&self) -> bool {

@@ -18,6 +18,9 @@
 //! | last 32 | keyed BLAKE3 over all preceding bytes |
 //!
 //! Sent in hexadecimal, as `authorization: Bearer <token>`.
+//!
+//! Releases up to 0.5 sent tokens in plaintext. So from feature level 15, a metadata node also demands an
+//! *endorsement*, which is only ever sent over TLS: a second keyed BLAKE3, after a space or in a second header.
 
 mod key_login;
 
@@ -141,6 +144,17 @@ impl TokenKey {
         encoded.map(|encoded| self.sign(format, claims, &encoded)).unwrap_or_default()
     }
 
+    /// Appends the endorsement to a token. The result must not be sent in plaintext.
+    pub fn endorse(&self, token: &str) -> String {
+        format!("{token} {}", endorsement_of(&self.0[0], token).to_hex())
+    }
+
+    pub(crate) fn is_endorsed(&self, token: &str, endorsement: &str) -> bool {
+        let Ok(presented) = blake3::Hash::from_hex(endorsement) else { return false };
+        // `blake3::Hash` compares in constant time.
+        self.0.iter().any(|key| endorsement_of(key, token) == presented)
+    }
+
     fn sign(&self, format: u8, claims: &Claims, delegation: &[u8]) -> String {
         let role =
             Role::ALL.iter().position(|role| *role == claims.role).unwrap_or(Role::ALL.len());
@@ -220,6 +234,11 @@ impl TokenKey {
         };
         (now < claims.expires).then_some((claims, delegation))
     }
+}
+
+fn endorsement_of(token_key: &blake3::Hash, token: &str) -> blake3::Hash {
+    let key = blake3::derive_key("cairn token endorsement v1", token_key.as_bytes());
+    blake3::keyed_hash(&key, token.as_bytes())
 }
 
 #[cfg(test)]

@@ -85,3 +85,26 @@ async fn no_call_can_lock_a_running_cluster_out_of_its_master_key() {
     }
     cluster.stop().await;
 }
+
+#[tokio::test]
+async fn the_upgrade_ends_earlier_tokens_and_clients_log_in_again() {
+    let cluster = StoreFixture::start_at_level_1().await;
+    cluster.client.cluster().raise(model::level::TLS_ONLY - 1).await.unwrap();
+    let (alice, as_alice) = create_admin(&cluster.client, "acme:alice").await;
+    let user = cluster.client.users().show(&alice).await.unwrap();
+    let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
+    let claims = transport::Claims {
+        user: user.name,
+        role: user.role,
+        expires: now + 600,
+        revision: user.revision,
+        access_key: None,
+    };
+    let recorded = as_alice.with_token(&secret().keys().tokens.mint(&claims));
+    recorded.access_keys().list(None).await.unwrap();
+
+    let cluster = cluster.upgrade().await;
+    assert!(matches!(recorded.access_keys().list(None).await, Err(Error::Denied(_))));
+    as_alice.access_keys().list(None).await.unwrap();
+    cluster.stop().await;
+}

@@ -180,7 +180,7 @@ impl UserRequest {
             ),
             false => tokens.mint(&claims),
         };
-        let access = ClusterAccess::of_token(&request.gateway, role, &token);
+        let access = ClusterAccess::of_token(&request.gateway, role, &tokens.endorse(&token));
         Self { request, body, user, access, features }
     }
 

@@ -38,7 +38,8 @@ async fn a_follower_with_a_wrong_clock_uses_the_cluster_time_and_reports_its_ske
     let token = |expires| {
         let (user, role) = ("root".parse().unwrap(), Role::Operator);
         // The user's revision is newer than every replica, so the token is not revoked.
-        keys().tokens.mint(&Claims { user, role, expires, revision: u64::MAX, access_key: None })
+        let claims = Claims { user, role, expires, revision: u64::MAX, access_key: None };
+        keys().tokens.endorse(&keys().tokens.mint(&claims))
     };
     let client = |token: &str| {
         let (bearer, deadline) = (Bearer::default(), Duration::from_secs(30));

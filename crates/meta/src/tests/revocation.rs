@@ -41,13 +41,9 @@ async fn an_outdated_replica_authorizes_only_status_calls_after_five_seconds() {
     let stored = || state::read::find_user(&*serving.directory().local_view(), &name).unwrap();
     wait_for("the user", || stored().is_some()).await;
     let (bearer, revision) = (Bearer::default(), stored().unwrap().0.revision);
-    bearer.set(&keys().tokens.mint(&Claims {
-        user: name.clone(),
-        role,
-        expires: serving.now() / 1_000_000 + 3600,
-        revision,
-        access_key: None,
-    }));
+    let expires = serving.now() / 1_000_000 + 3600;
+    let claims = Claims { user: name.clone(), role, expires, revision, access_key: None };
+    bearer.set(&keys().tokens.endorse(&keys().tokens.mint(&claims)));
     let (address, deadline) = (&serving.config.address, Duration::from_secs(30));
     let channel = &transport::channel(Arc::new(TcpConnector), address, &bearer, deadline).unwrap();
     let show = || async move {

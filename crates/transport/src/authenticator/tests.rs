@@ -31,6 +31,10 @@ impl UserSupervisor for Permissive {
         false
     }
 
+    fn needs_endorsements(&self) -> bool {
+        true
+    }
+
     fn record_rejection<'a>(&'a self, _: &'a SupervisedCall, _: &'a Error) -> BoxFuture<'a, ()> {
         async {}.boxed()
     }
@@ -63,7 +67,8 @@ fn headers(token: &str) -> HeaderMap {
 
 fn token(keys: &Keys, user: &str, role: Role) -> String {
     let user = user.parse().unwrap();
-    keys.tokens.mint(&Claims { user, role, expires: 100, revision: 1, access_key: None })
+    let claims = Claims { user, role, expires: 100, revision: 1, access_key: None };
+    keys.tokens.endorse(&keys.tokens.mint(&claims))
 }
 
 fn authenticator_at(now: u64) -> Gate {
@@ -101,7 +106,7 @@ fn the_access_key_of_an_operator_passes_the_gate_only_for_the_listed_rpcs() {
     let user = "root".parse().unwrap();
     let claims =
         Claims { user, role: Role::Operator, expires: 100, revision: 1, access_key: Some(key) };
-    let credential = headers(&keys(1).tokens.mint(&claims));
+    let credential = headers(&keys(1).tokens.endorse(&keys(1).tokens.mint(&claims)));
     let gate = authenticator_at(0);
     let (caller, _) = gate.identify(&credential).unwrap();
     for rpc in Rpc::all() {
@@ -134,6 +139,22 @@ fn callers_without_valid_credentials_can_only_log_in() {
     let daemons = Gate::from(keys(1).daemon);
     assert!(daemons.admit(VOTE, &valid).is_err());
     assert!(daemons.admit(VOTE, &headers(&keys(1).daemon.reveal())).is_ok());
+}
+
+#[test]
+fn a_token_that_was_recorded_in_plaintext_lacks_its_endorsement() {
+    let endorsed = token(&keys(1), "root", Role::Operator);
+    let (recorded, _) = endorsed.split_once(' ').unwrap();
+    let own = token(&keys(1), "a:u", Role::Reader);
+    let (_, own_endorsement) = own.split_once(' ').unwrap();
+    for credential in [recorded.to_owned(), format!("{recorded} {own_endorsement}")] {
+        let kind = error_kind(SET_POLICY, &headers(&credential), 0);
+        assert_eq!(kind, Some(ErrorKind::Unauthenticated));
+    }
+    // A client of 0.5 sends the result of its login in one header.
+    let mut of_older_client = HeaderMap::new();
+    of_older_client.insert(header::AUTHORIZATION, format!("Bearer {endorsed}").parse().unwrap());
+    assert_eq!(error_kind(SET_POLICY, &of_older_client, 0), None);
 }
 
 #[test]

@@ -69,7 +69,8 @@ async fn raw_channel(cluster: &StoreFixture) -> crate::cluster::Channel {
         access_key: None,
     };
     let bearer = Bearer::default();
-    bearer.set(&secret().keys().tokens.mint(&claims));
+    let tokens = secret().keys().tokens;
+    bearer.set(&tokens.endorse(&tokens.mint(&claims)));
     transport::channel(
         crate::cluster::secret().connector(),
         &cluster.address,
@@ -280,7 +281,8 @@ async fn a_delegated_token_carries_its_address_and_ends_with_its_session() {
             tls_version: None,
             session,
         };
-        cluster.client.with_token(&secret().keys().tokens.mint_delegated(&claims, &delegation))
+        let tokens = secret().keys().tokens;
+        cluster.client.with_token(&tokens.endorse(&tokens.mint_delegated(&claims, &delegation)))
     };
     let client = |host, expires| client_behind(false, host, expires);
     let (valid, open) = (client(1, tomorrow()), object("open"));

@@ -234,6 +234,10 @@ impl UserSupervisor for NodeSupervisor {
         claims.is_misdated(now, lifetime, log_time_ahead)
     }
 
+    fn needs_endorsements(&self) -> bool {
+        self.node.directory().feature_level() >= model::level::TLS_ONLY
+    }
+
     fn record_rejection<'a>(
         &'a self,
         call: &'a SupervisedCall,

@@ -107,7 +107,11 @@ impl Services {
             revision: user.revision,
             access_key,
         };
-        let token = self.node.keys.tokens.mint(&claims);
+        let mut token = self.node.keys.tokens.mint(&claims);
+        // Below this level, the client may use plaintext. It logs in again when the upgrade ends its token.
+        if self.node.directory().feature_level() >= level::TLS_ONLY {
+            token = self.node.keys.tokens.endorse(&token);
+        }
         let seconds = u32::try_from(lifetime.as_secs()).unwrap_or(u32::MAX);
         Ok(v1::LoginResponse { token, seconds, user: Some(user.into()) })
     }
