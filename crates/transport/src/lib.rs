@@ -77,5 +77,5 @@ pub use secret::Secret;
 pub use task::in_own_task;
 pub use time::ClusterTime;
 pub use tls::{KeyExchange, PublicKey, TlsConnector, connection_problem};
-pub use token::{Claims, Delegation, KeyClaim, TokenKey, is_older_challenge, login_proof};
+pub use token::{Claims, Delegation, KeyClaim, TokenKey, login_proof};
 pub use volume_queue::VolumeQueue;

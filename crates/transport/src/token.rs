@@ -25,7 +25,7 @@
 mod key_login;
 
 pub(crate) use key_login::sign_with_secret_key;
-pub use key_login::{KeyClaim, is_older_challenge, login_proof};
+pub use key_login::{KeyClaim, login_proof};
 
 use crate::{SealingKey, keys::KeyRing};
 use model::{

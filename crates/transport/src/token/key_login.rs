@@ -1,8 +1,8 @@
 //! The login with an S3 access key. The client answers a challenge with a proof, so the secret key is never sent, and
 //! the client's clock does not matter.
 //!
-//! A challenge is a format byte, its expiry (8 bytes, big-endian) and a keyed BLAKE3 of the expiry. Only the cluster can
-//! issue one, so nobody can collect a proof for later use.
+//! A challenge is its expiry (8 bytes, big-endian) and a keyed BLAKE3 of that. Only the cluster can issue one, so
+//! nobody can collect a proof for later use.
 //!
 //! A client that does not know the cluster's public key first verifies it with a
 //! [`KeyExchange`](crate::KeyExchange).
@@ -12,10 +12,6 @@ use model::{AccessKeyId, Sealed, SecretKey};
 use ring::hmac;
 
 const CHALLENGE_SECONDS: u64 = 30;
-const CHALLENGE_FORMAT: u8 = 2;
-
-/// The length of a challenge of release 0.5, which has no format byte.
-const OLDER_CHALLENGE_BYTES: usize = 40;
 
 /// The access key in a token.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -57,22 +53,15 @@ pub(crate) fn sign_with_secret_key(secret: &SecretKey, parts: &[&[u8]]) -> Vec<u
     hmac::sign(&key, &parts.concat()).as_ref().to_vec()
 }
 
-/// Whether only release 0.5 accepts this challenge, so that its proof is useless at a newer node.
-pub fn is_older_challenge(challenge: &[u8]) -> bool {
-    challenge.len() == OLDER_CHALLENGE_BYTES
-}
-
 impl TokenKey {
     /// Issues a challenge at `now`, in seconds since 1970.
     pub fn challenge(&self, now: u64) -> Vec<u8> {
         let expires = now.saturating_add(CHALLENGE_SECONDS).to_be_bytes();
-        let mac = challenge_mac(&self.0[0], &expires);
-        [&[CHALLENGE_FORMAT][..], &expires[..], &mac.as_bytes()[..]].concat()
+        [&expires[..], &challenge_mac(&self.0[0], &expires).as_bytes()[..]].concat()
     }
 
     /// Whether this cluster has issued a challenge shortly before `now`.
     pub fn is_fresh_challenge(&self, challenge: &[u8], now: u64) -> bool {
-        let Some(challenge) = challenge.strip_prefix(&[CHALLENGE_FORMAT]) else { return false };
         let Some((expires, mac)) = challenge.split_first_chunk::<8>() else { return false };
         let seconds_left = u64::from_be_bytes(*expires).saturating_sub(now);
         // `blake3::Hash` compares in constant time.
@@ -101,9 +90,7 @@ mod tests {
         assert_eq!(fresh, [false, true, true, false]);
         assert!(!other.is_fresh_challenge(&challenge, 100));
         assert!(!own.is_fresh_challenge(&challenge[..8], 100));
-        assert!(!is_older_challenge(&challenge) && is_older_challenge(&challenge[1..]));
-        assert!(!own.is_fresh_challenge(&challenge[1..], 100), "the format of release 0.5");
-        challenge[8] += 1;
+        challenge[7] += 1;
         assert!(!own.is_fresh_challenge(&challenge, 110), "a later expiry");
     }
 

@@ -8,7 +8,7 @@ use crate::{
 use model::{AccessKeyId, PartitionId, SecretKey, error_condition::node_needs_level, level};
 use proto::v1::{self, users_client::UsersClient};
 use tokio::time::Instant;
-use tonic::{Code, Response, Status};
+use tonic::{Code, Status};
 
 /// Begins the error of a login that got no definite response.
 pub(super) const NO_LOGIN: &str = "cannot log in: check that the store runs, and that the address is \
@@ -27,8 +27,12 @@ pub(super) async fn log_in(
     }
     let try_server = |address: String| async move {
         let send = |channel: NodeChannel| async move {
-            let challenge = ask_for_challenge(channel.clone()).await?;
-            answer(channel, id, secret, challenge).await
+            let mut users = UsersClient::new(channel);
+            let asked = users.get_login_challenge(v1::Empty {}).await;
+            let challenge = asked.map_err(explain_older_node)?.into_inner().challenge;
+            let proof = transport::login_proof(id.as_str(), secret, &challenge);
+            let request = v1::AccessKeyLoginRequest { id: id.to_string(), challenge, proof };
+            users.login_with_access_key(request).await
         };
         metadata.call_server(&address, deadline, &send).await
     };
@@ -39,22 +43,6 @@ pub(super) async fn log_in(
         }
         Err(failure) => Err(failure.or_unavailable(NO_LOGIN)),
     }
-}
-
-pub(super) async fn ask_for_challenge(channel: NodeChannel) -> Result<Vec<u8>, Status> {
-    let asked = UsersClient::new(channel).get_login_challenge(v1::Empty {}).await;
-    Ok(asked.map_err(explain_older_node)?.into_inner().challenge)
-}
-
-pub(super) async fn answer(
-    channel: NodeChannel,
-    id: &AccessKeyId,
-    secret: &SecretKey,
-    challenge: Vec<u8>,
-) -> Result<Response<v1::LoginResponse>, Status> {
-    let proof = transport::login_proof(id.as_str(), secret, &challenge);
-    let request = v1::AccessKeyLoginRequest { id: id.to_string(), challenge, proof };
-    UsersClient::new(channel).login_with_access_key(request).await
 }
 
 /// Anybody may ask for a challenge, so a node that demands authentication does not know the call.

@@ -7,17 +7,14 @@
 //! | only a password | every key |
 //! | only the daemons' key | no key |
 
-use super::{
-    AuthSession, Login,
-    access_key::{NO_LOGIN, answer, ask_for_challenge},
-};
+use super::{AuthSession, Login, access_key::NO_LOGIN};
 use crate::{
     Error,
-    rpc::metadata::{MAX_MESSAGE_BYTES, MetadataRpc, NodeChannel},
+    rpc::metadata::{MetadataRpc, NodeChannel},
 };
 use model::{AccessKeyId, ErrorKind, SecretKey, Subject, level};
 use parking_lot::Mutex;
-use proto::v1::{self, directory_client::DirectoryClient, users_client::UsersClient};
+use proto::v1::{self, users_client::UsersClient};
 use std::{collections::BTreeSet, sync::Arc};
 use tokio::time::Instant;
 use tonic::{Response, Status};
@@ -26,9 +23,9 @@ use transport::{Bearer, Channel, Connect, KeyExchange, PublicKey, TlsConnector};
 const FALSE_SERVER: &str = "the server cannot prove that it has the secret key, so it is not of \
     your cluster: check the address, and who else can answer there";
 
-const OLDER_SERVERS: &str = "the metadata nodes run a release before 0.6, which cannot prove that \
-    it has the secret key: upgrade them, or give this client the cluster's public key from \
-    `cairn secret status FILE`, for example in CAIRN_PUBLIC_KEY";
+const OLDER_SERVERS: &str = "the metadata nodes at this client's addresses run a release before \
+    0.6, which cannot prove that it has the secret key: upgrade one of them, or give this client \
+    the cluster's public key from `cairn secret status FILE`, for example in CAIRN_PUBLIC_KEY";
 
 /// The TLS of a client.
 pub(super) struct ServerTrust {
@@ -94,7 +91,6 @@ impl ServerTrust {
             secret,
             nonce: metadata.random_bytes(),
             deadline,
-            members: Mutex::default(),
             older: Mutex::default(),
         };
         let try_server = |address: String| async move {
@@ -124,16 +120,13 @@ struct ProofSearch<'a> {
     secret: &'a SecretKey,
     nonce: [u8; 32],
     deadline: Instant,
-    /// The metadata nodes, according to a node of an older release.
-    members: Mutex<Vec<String>>,
-    /// The nodes of an older release that have nothing more to say.
+    /// The nodes that claim to be of an older release.
     older: Mutex<BTreeSet<String>>,
 }
 
 impl ProofSearch<'_> {
     fn candidates(&self, metadata: &MetadataRpc) -> Vec<String> {
         let mut addresses = metadata.known_servers();
-        addresses.extend(self.members.lock().iter().cloned());
         let older = self.older.lock();
         addresses.retain(|address| !older.contains(address));
         addresses
@@ -168,31 +161,8 @@ impl ProofSearch<'_> {
         if proto::level_of(&status).is_none_or(|known| known >= level::KEY_PROOFS) {
             return Err(status);
         }
-        let knows_members = !self.members.lock().is_empty();
-        if !knows_members {
-            let members = self.members_by_older_node(&channel).await?;
-            *self.members.lock() = members;
-        }
         self.older.lock().insert(address.to_owned());
         Err(proto::to_status(&model::Error::unavailable(OLDER_SERVERS)))
-    }
-
-    /// Logs in at a node that claims to be of release 0.5, only to find the nodes that are upgraded already. A false
-    /// server can claim that too, so the login is used for nothing else, and no upgraded node accepts its proof.
-    async fn members_by_older_node(&self, channel: &Channel) -> Result<Vec<String>, Status> {
-        let bearer = Bearer::default();
-        let channel = channel.with_credentials(&bearer, None);
-        let challenge = ask_for_challenge(channel.clone()).await?;
-        if !transport::is_older_challenge(&challenge) {
-            // The node may have been upgraded just now.
-            return Err(proto::to_status(&model::Error::unavailable(FALSE_SERVER)));
-        }
-        let login = answer(channel.clone(), self.id, self.secret, challenge).await?;
-        bearer.set(&login.into_inner().token);
-        let mut directory =
-            DirectoryClient::new(channel).max_decoding_message_size(MAX_MESSAGE_BYTES);
-        let map = directory.get_map(v1::GetMapRequest::default()).await?.into_inner();
-        Ok(map.nodes.into_iter().map(|node| node.address).collect())
     }
 }
 

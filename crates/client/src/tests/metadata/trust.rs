@@ -27,8 +27,8 @@ const SECRET_KEY: &str = "change-me-now";
 enum Release {
     /// Proves its public key with this secret key.
     Current(&'static str),
-    /// Says that it is of release 0.5, and issues challenges of this length.
-    Older(usize),
+    /// Says that it is of release 0.5.
+    Older,
 }
 
 struct LoginServer {
@@ -60,10 +60,7 @@ impl Users for LoginServer {
         &self,
         _: Request<v1::Empty>,
     ) -> ScriptedResult<v1::LoginChallenge> {
-        let challenge = match self.release {
-            Release::Older(length) => vec![0; length],
-            Release::Current(_) => self.secret.keys().tokens.challenge(0),
-        };
+        let challenge = self.secret.keys().tokens.challenge(0);
         Ok(Response::new(v1::LoginChallenge { challenge }))
     }
 
@@ -98,7 +95,7 @@ impl Connect for Names {
     }
 }
 
-/// Starts two nodes, and connects through the first. Returns the key of the cluster, and the number of logins.
+/// Starts two nodes, and connects with both addresses. Returns the key of the cluster, and the number of logins.
 async fn connect(releases: [Release; 2]) -> (Result<PublicKey, Error>, usize) {
     let secret = Secret::new([7; 32]);
     let logins = Arc::new(AtomicUsize::new(0));
@@ -114,7 +111,8 @@ async fn connect(releases: [Release; 2]) -> (Result<PublicKey, Error>, usize) {
         names.insert(name, listener.local_addr().unwrap().to_string());
         tokio::spawn(transport::serve(listener, app, std::future::pending(), Duration::ZERO));
     }
-    let builder = Client::builder().seed("one:1").login_with_access_key("app", SECRET_KEY);
+    let builder = Client::builder().seed("one:1").seed("two:1");
+    let builder = builder.login_with_access_key("app", SECRET_KEY);
     let client = builder.connector(Arc::new(Names(names))).deadline(Duration::from_secs(3));
     let key = client.build().unwrap().public_key().await;
     (key, logins.load(Relaxed))
@@ -130,21 +128,15 @@ async fn a_server_without_the_secret_key_gets_no_login() {
 }
 
 #[tokio::test]
-async fn a_server_that_claims_to_be_older_is_not_trusted() {
-    let error = connect([Release::Older(40); 2]).await.0.unwrap_err();
+async fn a_server_that_claims_to_be_older_gets_no_login_to_relay() {
+    let (key, logins) = connect([Release::Older; 2]).await;
+    let error = key.unwrap_err();
     assert!(error.to_string().contains("CAIRN_PUBLIC_KEY"), "{error}");
-}
-
-#[tokio::test]
-async fn an_untrusted_server_gets_no_proof_that_an_upgraded_node_accepts() {
-    let length = Secret::new([1; 32]).keys().tokens.challenge(0).len();
-    let (key, logins) = connect([Release::Older(length); 2]).await;
-    assert!(key.is_err());
     assert_eq!(logins, 0);
 }
 
 #[tokio::test]
-async fn one_upgraded_node_is_enough_even_if_the_client_knows_only_an_older_one() {
-    let (key, _) = connect([Release::Older(40), Release::Current(SECRET_KEY)]).await;
+async fn one_upgraded_node_among_the_addresses_is_enough() {
+    let (key, _) = connect([Release::Older, Release::Current(SECRET_KEY)]).await;
     assert_eq!(key.unwrap(), Secret::new([7; 32]).public_key());
 }
