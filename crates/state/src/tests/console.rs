@@ -83,6 +83,15 @@ fn too_many_logouts_end_the_oldest_logins_and_revive_none() {
 }
 
 #[test]
+fn a_logout_stays_although_the_clock_is_past_its_expiry() {
+    let mut partition = new_partition();
+    let expired = ConsoleLogin { expires: 1, ..login(1) };
+    partition.apply_ok(Command::EndLogin(Box::new(expired.clone())));
+    partition.apply_ok(log_out(2));
+    assert!(read::is_logged_out(&partition.memory, &expired).unwrap());
+}
+
+#[test]
 fn a_link_leaves_when_it_is_ended_has_expired_or_is_revoked() {
     let mut partition = new_partition();
     for (id, expires) in [("EXPIRED", 0), ("ENDED", FUTURE), ("KEPT", FUTURE)] {

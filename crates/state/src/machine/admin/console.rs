@@ -1,4 +1,5 @@
-//! The console's logouts and share links. Expired entries leave with the next one that is added.
+//! The console's logouts and share links. Expired links leave with the next one that is added. Logouts never leave
+//! by the clock, whose correction would revive their logins.
 
 use crate::{
     CommandResponse, Fatal,
@@ -34,8 +35,6 @@ pub(crate) fn end_login(
     if logouts.contains(login) || read::find_identity(&cx.txn, &login.principal)?.is_none() {
         return Ok(CommandResponse::Done);
     }
-    let now = cx.date().second().as_secs();
-    logouts.by_expiry.retain(|expires, _| *expires > now);
     logouts.by_expiry.entry(login.expires).or_default().push(login.id);
     let count: usize = logouts.by_expiry.values().map(Vec::len).sum();
     if count > MAX_LOGOUTS
