@@ -108,3 +108,30 @@ async fn the_upgrade_ends_earlier_tokens_and_clients_log_in_again() {
     as_alice.access_keys().list(None).await.unwrap();
     cluster.stop().await;
 }
+
+#[tokio::test]
+async fn a_password_that_is_a_secret_key_ends_with_that_key() {
+    let cluster = StoreFixture::start().await;
+    let (users, keys) = (cluster.client.users(), cluster.client.access_keys());
+    for (byte, way) in [(1, "delete"), (2, "disable"), (3, "rotate"), (4, "expire")] {
+        // A secret that looks generated is not compared with the password when its key is created.
+        let (id, secret) = key_pair(byte);
+        let password: UserKey = secret.reveal().parse().unwrap();
+        let name: UserName = way.parse().unwrap();
+        users.create(&name, Role::Reseller, &password).await.unwrap();
+        keys.create(&name, &id, &secret, None).await.unwrap();
+        let (other_id, other_secret) = key_pair(byte + 10);
+        keys.create(&name, &other_id, &other_secret, None).await.unwrap();
+        keys.delete(&other_id).await.unwrap();
+        users.authenticate(&name, &password).await.unwrap();
+        match way {
+            "delete" => keys.delete(&id).await.unwrap(),
+            "disable" => keys.update(&id, Some(false), None).await.unwrap(),
+            "rotate" => keys.set_secret_key(&name, &id, &other_secret).await.unwrap(),
+            _ => keys.update_with_expiry(&id, None, None, Some(1)).await.unwrap(),
+        }
+        let login = users.authenticate(&name, &password).await;
+        assert!(matches!(login, Err(Error::Denied(_))), "{way}: {login:?}");
+    }
+    cluster.stop().await;
+}

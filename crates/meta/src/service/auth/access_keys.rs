@@ -95,8 +95,12 @@ impl Services {
         let policy = message.policy.as_ref().and_then(|policy| policy.text.as_deref());
         let directory_level = confirmed_level(self.node.directory()).await?;
         check_key_policy(directory_level, policy)?;
+        let key = key_ref(&message.id, restricted_to, message.acting_user)?;
+        if message.enabled == Some(false) {
+            self.end_shared_password(&key).await?;
+        }
         let put = PutAccessKey::Existing {
-            key: key_ref(&message.id, restricted_to, message.acting_user)?,
+            key,
             enabled: message.enabled,
             policy: message.policy.map(|policy| policy.text),
         };
@@ -114,8 +118,9 @@ impl Services {
         restricted_to: Result<Option<UserName>, Error>,
     ) -> Result<v1::Empty, RequestError> {
         let restricted_to = restricted_to?;
-        let command =
-            Command::DeleteAccessKey(key_ref(&message.id, restricted_to, message.acting_user)?);
+        let key = key_ref(&message.id, restricted_to, message.acting_user)?;
+        self.end_shared_password(&key).await?;
+        let command = Command::DeleteAccessKey(key);
         self.propose(self.node.directory(), &message.request_id, command).await?;
         Ok(v1::Empty {})
     }
@@ -163,9 +168,11 @@ impl Services {
         message: v1::SetSecretKeyRequest,
     ) -> Result<v1::Empty, RequestError> {
         let id = message.id.parse()?;
-        let user = message.user.parse()?;
+        let user: UserName = message.user.parse()?;
         let secret = message.secret.parse()?;
         self.reject_password(&user, &secret).await?;
+        let key = key_ref(&message.id, Some(user.clone()), None)?;
+        self.end_shared_password(&key).await?;
         let master = self.master_key().await?;
         let secret = master.seal_secret(self.node.seams.random_bytes(), &id, &user, &secret);
         let command = Command::PutAccessKey(PutAccessKey::Secret { id, user, secret });

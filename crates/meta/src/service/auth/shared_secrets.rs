@@ -9,10 +9,15 @@ use model::{
     AccessKeyDetails, Error, ErrorKind, KeyHash, SecretKey, Subject, User, UserKey, UserName,
 };
 use proto::v1;
-use state::read;
+use state::{AccessKeyRef, Command, PutUser, read};
 
 fn refusal(message: String) -> RequestError {
     Error::new(ErrorKind::Invalid, Subject::User, message).into()
+}
+
+fn is_same(secret: &SecretKey, password: &UserKey) -> bool {
+    // `blake3::Hash` compares in constant time.
+    blake3::hash(secret.reveal().as_bytes()) == blake3::hash(password.reveal().as_bytes())
 }
 
 impl Services {
@@ -22,10 +27,8 @@ impl Services {
         user: &UserName,
         password: &UserKey,
     ) -> Result<(), RequestError> {
-        // `blake3::Hash` compares in constant time.
-        let hash = |secret: &str| blake3::hash(secret.as_bytes());
         for (details, secret) in self.secret_keys_of(user).await? {
-            if hash(secret.reveal()) == hash(password.reveal()) {
+            if is_same(&secret, password) {
                 let id = details.key.id;
                 return Err(refusal(format!(
                     "this password is the secret key of the access key {id}: choose another one"
@@ -53,6 +56,58 @@ impl Services {
             )));
         }
         Ok(())
+    }
+
+    /// Replaces the password of a key's user with one that nobody knows, if it is the key's secret. Earlier releases
+    /// accepted such pairs. Call this before the key is revoked, so that a crash in between leaves no password.
+    #[boxed::boxed]
+    pub(super) async fn end_shared_password(&self, key: &AccessKeyRef) -> Result<(), RequestError> {
+        let directory = self.node.directory();
+        let view = directory.linearizable_view().await?;
+        let Some((details, sealed)) = read::find_access_key(&*view, &key.id)? else {
+            return Ok(());
+        };
+        let name = details.key.user;
+        if key.acting_user.as_ref().is_some_and(|acting_user| *acting_user != name) {
+            return Ok(());
+        }
+        let master = self.sealing_key().open_master(&read::master_key(&*view)?).ok();
+        let secret = master.and_then(|master| master.open_secret(&key.id, &name, &sealed));
+        let Some((secret, (_, password))) = secret.zip(read::find_user(&*view, &name)?) else {
+            return Ok(());
+        };
+        drop(view);
+        if !self.is_password(&name, &password, secret.reveal()).await? {
+            return Ok(());
+        }
+        let unknown = UserKey::generate(self.node.seams.random_bytes());
+        let salt = self.node.seams.random_bytes();
+        let hash = self.node.key_checker.hash(&name, &unknown, salt).await?;
+        let change = PutUser { name: name.clone(), role: None, key: Some(hash), create: false };
+        match directory.propose(self.node.now(), None, Command::PutUser(change)).await {
+            Ok(_) => tracing::warn!(
+                "removed the password of {name}, which was the secret of the revoked key {}; if the \
+                 user needs one, run `cairn user set {name} --new-password`",
+                key.id
+            ),
+            // The copy of a mirrored account takes no new password. There, the login rejects this one.
+            Err(RequestError::Failed(error)) if error.kind == ErrorKind::Conflict => {}
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
+    /// Whether a password is the secret of one of the user's keys that has expired or is disabled.
+    #[boxed::boxed]
+    pub(super) async fn is_revoked_secret_key(
+        &self,
+        user: &UserName,
+        password: &UserKey,
+    ) -> Result<bool, RequestError> {
+        let now = self.node.time() / 1_000_000;
+        let keys = self.secret_keys_of(user).await?;
+        let mut revoked = keys.iter().filter(|(details, _)| details.denial(now).is_some());
+        Ok(revoked.any(|(_, secret)| is_same(secret, password)))
     }
 
     /// Finds a password that an earlier release has accepted, although it is a secret key.

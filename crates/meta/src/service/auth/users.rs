@@ -86,6 +86,9 @@ impl Services {
         let outcome = if is_valid { "ok" } else { "refused" };
         metrics::counter!("cairn_logins_total", "outcome" => outcome).increment(1);
         let (user, _) = record.filter(|_| is_valid).ok_or_else(rejected)?;
+        if !is_verified && self.is_revoked_secret_key(&user.name, &key).await? {
+            return Err(rejected().into());
+        }
         self.issue_token(&*view, user, None)
     }
 
