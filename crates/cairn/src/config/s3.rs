@@ -41,7 +41,7 @@ section! {
         /// Address for static website hosting [default: none]
         #[arg(long, value_name = "HOST:PORT", variable = "CAIRN_WEBSITE_LISTEN")]
         website_listen: Option<String>,
-        /// Public URL of the S3 API behind a proxy; with https, requests for its host count as secure
+        /// Public URL of the S3 API behind a proxy; with https, that proxy's requests count as secure
         #[arg(id = "s3_url", long = "s3-url", value_name = "URL", variable = "CAIRN_S3_URL")]
         public_url: Option<String>,
         /// Region of all buckets. Signatures may use any region, but CreateBucket accepts only this

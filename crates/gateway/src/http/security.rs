@@ -15,8 +15,8 @@ pub struct ClientRoute<'a> {
 }
 
 impl ClientRoute<'_> {
-    /// A plain request counts as secure only if it has come through the proxy at an https URL. Such a request names
-    /// the host of that URL, or a trusted proxy vouches for it.
+    /// A plain request counts as secure only if it has come through the proxy at an https URL. A trusted proxy
+    /// passes on the host of that URL, or reports https. Another proxy must do both, unless it is on this machine.
     pub fn is_secure(&self, peer: IpAddr, headers: &HeaderMap) -> bool {
         let schemes = forwarded_schemes(headers);
         if schemes.iter().any(|scheme| scheme != "https") {
@@ -33,7 +33,7 @@ impl ClientRoute<'_> {
             return true;
         }
         if self.trusted_proxies.is_empty() {
-            return names_url;
+            return names_url && (!schemes.is_empty() || peer.to_canonical().is_loopback());
         }
         let is_proxy = self.trusted_proxies.iter().any(|range| range.contains(peer.to_canonical()));
         is_proxy && (names_url || !schemes.is_empty())
@@ -85,9 +85,13 @@ mod tests {
     }
 
     #[test]
-    fn a_plain_request_must_name_the_public_host() {
+    fn without_trusted_proxies_a_plain_request_must_name_the_public_host_and_https() {
         for host in ["s3.example", "S3.Example:443", "films.s3.example"] {
-            assert!(is_secure(&BEHIND_PROXY, &[("host", host)]), "{host}");
+            let proxied = [("host", host), ("x-forwarded-proto", "https")];
+            assert!(is_secure(&BEHIND_PROXY, &proxied), "{host}");
+            assert!(!is_secure(&BEHIND_PROXY, &[("host", host)]), "{host}");
+            let direct = from_pairs(&[("host", host)]);
+            assert!(BEHIND_PROXY.is_secure([127, 0, 0, 1].into(), &direct), "{host}");
         }
         for host in
             ["cairn:9000", "s3.example:9000", "s3.example:80", "xs3.example", "s3.example.net", ""]
