@@ -28,7 +28,7 @@ fn new_cluster_is_at_the_latest_feature_level_and_upgrade_needs_every_node() {
     let id = node["id"].as_str().unwrap().to_owned();
     cluster.daemon(hung_node).signal(Signal::STOP);
     let rejected = eventually("another node leads", Duration::from_secs(60), || {
-        let output = cluster.store.cli(&["cluster", "upgrade"]);
+        let output = cluster.store.cli(&["cluster", "upgrade", "--timeout", "10s"]);
         output.stderr.contains(&id).then_some(output)
     });
     rejected.assert_error_with_notes(3, &["metadata node", &id, "permanently lost"]);

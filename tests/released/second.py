@@ -16,6 +16,8 @@ from support.writers import under_load
 
 ARCHIVE = str(Path(__file__).with_name("ba7f173.tar.xz"))
 LEVEL = 11
+# A check of the chunk servers and gateways takes seven seconds.
+UPGRADE_BRIEFLY = "cluster upgrade --timeout 10s"
 
 
 def upgrade(old: str, new: str, scratch: str, old_level: int = LEVEL) -> None:
@@ -26,8 +28,7 @@ def upgrade(old: str, new: str, scratch: str, old_level: int = LEVEL) -> None:
         wait_until("the old release has raised its cluster", lambda: level(cluster) == old_level, pause=0.5)
         writers = cluster.writers([cluster.old.swift, cluster.new.swift])
         for count, meta in enumerate(cluster.metas, 1):
-            if count > 1:
-                cluster.expect_refusal("cluster upgrade", "older release")
+            cluster.expect_refusal("cluster upgrade --timeout 5s", "older release")
             with under_load(writers):
                 cluster.replace(meta)
             cluster.compare_hashes(f"{count} of 3 metadata nodes replaced")
@@ -38,10 +39,10 @@ def upgrade(old: str, new: str, scratch: str, old_level: int = LEVEL) -> None:
         with under_load(writers):
             cluster.begin_slow_drain()
             for chunk in cluster.chunks[1:]:
-                cluster.expect_refusal("cluster upgrade", "older release")
+                cluster.expect_refusal(UPGRADE_BRIEFLY, "older release")
                 cluster.replace(chunk)
             cluster.finish_drain()
-        cluster.expect_refusal("cluster upgrade", "gateway at 127.0.0.1 runs an older release")
+        cluster.expect_refusal(UPGRADE_BRIEFLY, "waiting: a chunk server or gateway at 127.0.0.1 runs an older release")
         expect(level(cluster) == old_level, "a refused upgrade has raised the level")
         with under_load(writers):
             levels = cluster.upgrade()

@@ -165,7 +165,7 @@ def roll(binary: str, archive: str, old: str) -> None:
                 server.wait_until_healthy()
                 write(server, str(count))
                 if count == 3:
-                    refusal = server.run("cluster", "upgrade").stderr
+                    refusal = server.run("cluster", "upgrade", "--timeout", "5s").stderr
                     expect(b"older release" in refusal, f"set 1 does not hold the upgrade back: {refusal!r}")
                     # Each release takes a partition from the other.
                     move(server, first, 1)

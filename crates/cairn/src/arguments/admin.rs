@@ -68,13 +68,13 @@ again from another copy, or delete it to clear the problem.
 
 Example: cairn cluster lost")]
     Lost,
-    /// Enable the features of a new release, after all metadata nodes run it
+    /// Enable the features of a new release, once every daemon runs it
     #[command(after_help = "\
 Until you run this command, a new release writes only data that the previous release can read.
 Install the new release on every machine and restart the daemons one at a time; you can roll back
-the same way. This command fails until all daemons run the new release, and cannot be undone:
-afterwards, daemons of the old release and callers without TLS are refused. A standalone `cairn
-server` does not need this command.
+the same way. This command waits until all daemons run the new release, for 10 minutes or for
+--timeout. It cannot be undone: afterwards, daemons of the old release and callers without TLS are
+refused. A standalone `cairn server` does not need this command.
 
 Example: cairn cluster upgrade")]
     Upgrade {

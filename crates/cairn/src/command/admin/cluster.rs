@@ -3,7 +3,7 @@
 use super::{clock, health, min_parity};
 use crate::{
     arguments::{ClusterAction, ClusterCommand},
-    command::common::{jobs::JobTotals, readiness, session},
+    command::common::{jobs::JobTotals, readiness, session, waiting},
     failure::Exit,
     identity::now_micros,
     output::{Output, Table, time, words},
@@ -19,6 +19,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The timeout for fetching the jobs: the status matters most when the cluster is unhealthy.
 const JOBS_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How long an upgrade waits for the daemons, unless `--timeout` is given.
+const UPGRADE_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The output of `cairn cluster status`.
 #[derive(Debug, Serialize)]
@@ -160,7 +163,8 @@ async fn run_action(command: ClusterCommand, output: Output) -> anyhow::Result<E
         ClusterAction::Upgrade { without: skipped_nodes } => {
             let client = session::open(&command.access, output).await?;
             let skipped_nodes: Vec<_> = skipped_nodes.into_iter().map(NodeId).collect();
-            upgrade(&client.cluster(), &skipped_nodes, output).await?;
+            let timeout = command.access.timeout.map_or(UPGRADE_TIMEOUT, |timeout| timeout.0);
+            upgrade(&client.cluster(), &skipped_nodes, timeout, output).await?;
             return Ok(Exit::Ok);
         }
     };
@@ -221,39 +225,52 @@ pub(super) fn with_options(text: &str, options: &str) -> String {
     Vec::from_iter(text.split('`').map(complete)).join("`")
 }
 
-async fn upgrade(
+/// Raises the level, and returns it. A conflict names a daemon that holds the upgrade back. `first_level` gets the level
+/// before the first attempt, because an attempt can succeed without a response.
+async fn try_upgrade(
     cluster: &Cluster,
     skipped_nodes: &[NodeId],
-    output: Output,
-) -> anyhow::Result<()> {
-    let Levels { current, known: supported } = cluster.levels(skipped_nodes).await?;
-    // Release 0.1 reports no feature level.
-    if supported == 0 {
+    first_level: &mut Option<u32>,
+) -> Result<u32, client::Error> {
+    let levels = cluster.levels(skipped_nodes).await?;
+    first_level.get_or_insert(levels.current);
+    if levels.known < model::level::HIGHEST {
         let reason =
             "all metadata nodes run an older release: install this one there and restart them";
         return Err(model::Error::new(ErrorKind::Conflict, Subject::Node, reason).into());
     }
-    if current < supported {
-        let current = crate::output::level_number(current);
-        output.note(&format!(
-            "upgrading the cluster from level {current} to {supported}: daemons of older releases \
-             can no longer serve it"
-        ));
-        cluster.raise(supported).await?;
-        if current < model::level::TLS_ONLY {
-            output.note(
-                "note: callers without TLS are refused from now on. If others could read the cluster's \
-                 traffic before, change the passwords and secret keys, and rotate the cluster secret",
-            );
-        }
+    if levels.current < levels.known {
+        cluster.raise(levels.known).await?;
     }
-    output.show(&UpgradeResult { from: current, to: supported.max(current) }, |upgraded| {
-        match upgraded {
-            UpgradeResult { from, to } if from == to => {
-                format!("the cluster is at level {to} already\n")
-            }
-            UpgradeResult { to, .. } => format!("the cluster is at level {to}\n"),
+    Ok(levels.known)
+}
+
+async fn upgrade(
+    cluster: &Cluster,
+    skipped_nodes: &[NodeId],
+    timeout: Duration,
+    output: Output,
+) -> anyhow::Result<()> {
+    let mut first_level = None;
+    let attempt = async || match try_upgrade(cluster, skipped_nodes, &mut first_level).await {
+        Err(obstacle @ client::Error::Conflict(_)) => Ok(Err(obstacle)),
+        outcome => outcome.map(Ok),
+    };
+    let obstacle =
+        |outcome: &Result<u32, client::Error>| outcome.as_ref().err().map(ToString::to_string);
+    let to = waiting::poll(timeout, output, attempt, obstacle).await??;
+    let from = first_level.unwrap_or(to);
+    if from < model::level::TLS_ONLY {
+        output.note(
+            "note: callers without TLS are refused from now on. If others could read the cluster's \
+             traffic before, change the passwords and secret keys, and rotate the cluster secret",
+        );
+    }
+    output.show(&UpgradeResult { from, to }, |upgraded| match upgraded {
+        UpgradeResult { from, to } if from == to => {
+            format!("the cluster is at level {to} already\n")
         }
+        UpgradeResult { to, .. } => format!("the cluster is at level {to}\n"),
     })?;
     Ok(())
 }
