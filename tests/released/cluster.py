@@ -81,9 +81,9 @@ class MixedCluster(Cluster):
                 self.replace(daemon)
         shutil.copy(self.root.credentials, self.plain.credentials)
         pin = self.new.run("secret", "status", self.secret).stdout.decode()
-        [key] = re.findall(r'public_key = "(\w+)"', pin)
+        [line] = re.findall(r'.*public_key = "\w+"', pin)
         with open(self.root.credentials, "a") as file:
-            file.write(f'\n# public_key = "{key}"\n')
+            file.write(f"\n{line}\n")
         levels: dict[str, int] = self.new.cli("cluster", "upgrade")
         refused = self.plain.run("cluster", "status")
         expect(refused.returncode and b"requires TLS" in refused.stderr, f"a plain caller gets {refused}")

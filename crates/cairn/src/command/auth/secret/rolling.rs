@@ -54,6 +54,8 @@ pub async fn status(args: &SecretFile, output: Output) -> anyhow::Result<()> {
         .unwrap_or_else(|| format!("`cairn secret next {file}` {action}"));
     let status =
         RotationStatus { public_key: secret.public_key().to_string(), fingerprints, daemons, next };
+    // Release 0.5 rejects the field, and every release reads the comment.
+    let prefix = if client.known_level() < model::level::CREDENTIAL_FIELDS { "# " } else { "" };
     Ok(output.show(&status, |status| {
         let mut table = Table::new(&["DAEMON", "SECRETS"]);
         table.row(["the file".to_owned(), status.fingerprints.join(" ")]);
@@ -65,7 +67,7 @@ pub async fn status(args: &SecretFile, output: Output) -> anyhow::Result<()> {
         }
         let RotationStatus { public_key, next, .. } = status;
         format!(
-            "{}\nfor credentials files:\npublic_key = \"{public_key}\"\n\nnext: {next}",
+            "{}\nfor credentials files:\n{prefix}public_key = \"{public_key}\"\n\nnext: {next}",
             table.render()
         )
     })?)
