@@ -290,7 +290,8 @@ pub async fn run(
                 .await?
         };
         Box::pin(storage.protect(&client, &config, &file)).await;
-        if !has_file {
+        // A server that has joined with a token gets no credentials.
+        if !has_file && config.metadata.join().is_empty() {
             crate::credentials::log_replacement(&file, &config, &address);
         }
         operator::save_urls(gateway_tasks.console_link_url(), endpoints.s3.clone(), &file);
