@@ -71,6 +71,16 @@ fn plaintext_ends_with_the_upgrade_and_does_not_return_with_a_restart() {
     let secret = transport::Secret::read(&scene.path("store/secret")).unwrap();
     let client = client::Client::builder().seed(&addresses[0]).access_key(secret.access_key());
     let cluster = client.connector(secret.connector()).build().unwrap().cluster();
+    scene.run(cluster.raise(model::level::TLS_ONLY - 1)).unwrap();
+    let newcomer = scene.free_addresses(1).remove(0);
+    let (data, member) = (scene.path("newcomer").display().to_string(), &addresses[0]);
+    let line =
+        format!("meta --listen {newcomer} --secret {store}/secret --data {data} --join {member}");
+    let mut joined = scene.daemon("newcomer", &Vec::from_iter(line.split(' ').map(str::to_owned)));
+    joined.ready();
+    assert!(!refuses(&newcomer) && !addresses.iter().any(refuses), "after a join");
+    joined.stop();
+
     scene.run(cluster.raise(model::level::TLS_ONLY)).unwrap();
     assert!(addresses.iter().all(refuses));
 

@@ -140,6 +140,9 @@ impl Node {
 
     /// Asks a node whether its cluster still admits older callers. A leader of an older release calls back before it
     /// accepts a join. The inner error is that of the call.
+    ///
+    /// No node joins without the answer, which it records. So a node that has a replica never guesses, and only such a
+    /// node is believed: a new one refuses older callers, whatever the cluster does.
     async fn learn_tls_requirement(
         &self,
         address: &str,
@@ -150,8 +153,10 @@ impl Node {
         };
         match response.map(tonic::Response::into_inner) {
             Ok(peer) if peer.initialized => self.follow_tls_requirement(peer.requires_tls).map(Ok),
-            // That node is new itself, and cannot accept the join.
-            Ok(_) => Ok(Ok(())),
+            Ok(_) => {
+                let error = model::Error::unavailable("that node is not in a cluster yet");
+                Ok(Err(proto::to_status(&error)))
+            }
             Err(status) => Ok(Err(status)),
         }
     }
