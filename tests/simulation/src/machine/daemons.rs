@@ -254,6 +254,7 @@ impl Machine {
         };
         let config = gateway::Config {
             s3: gateway::S3Config { min_part_bytes: 1, allow_public_acls: true, ..s3 },
+            trusted_proxies: gateway::CidrRange::parse("0.0.0.0/0").into_iter().collect(),
             ..Default::default()
         };
         let (clock, cluster) = (self.0.clock.clone(), client.cluster());

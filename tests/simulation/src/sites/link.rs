@@ -108,7 +108,7 @@ impl SiteLink {
             remotes: Site::BOTH.map(|site| modes.map(|mode| remote(site, mode))).concat(),
             replication: self.tuning,
             outbound: OutboundNetwork::new(Arc::new(self.clone())),
-            // Requests then count as sent over TLS, which SSE-C requires.
+            // A proxy can then report that a request was sent over TLS, which SSE-C requires.
             public_url: Some("https://site.invalid".to_owned()),
             ..S3Config::default()
         }

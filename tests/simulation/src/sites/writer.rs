@@ -16,10 +16,11 @@ use model::{DescriptionChanges, LockMode, ObjectName, Retention, Rules, Versioni
 use s3::xml::XmlElement;
 use transport::BoxError;
 
-/// Adds the headers of SSE-C.
+/// Adds the headers of SSE-C, and that of a proxy which has ended TLS.
 pub fn with_customer_key(request: UnsignedRequest) -> UnsignedRequest {
     let (key, md5) = ("YWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWE=", "Xsqb0+sHwAbNQ65I395/0w==");
     request
+        .header("x-forwarded-proto", Some("https"))
         .header("x-amz-server-side-encryption-customer-algorithm", Some("AES256"))
         .header("x-amz-server-side-encryption-customer-key", Some(key))
         .header("x-amz-server-side-encryption-customer-key-md5", Some(md5))
