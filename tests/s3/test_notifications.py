@@ -14,9 +14,9 @@ from support.webhooks import ALL, HANG_UP, INBOXES, SECRET, notify, webhook
 def store(tmp_path_factory):
     trusted, strange = tmp_path_factory.mktemp("trusted"), tmp_path_factory.mktemp("strange")
     with (webhook("plain") as plain, webhook("secured", trusted) as secured, webhook("untrusted", strange) as untrusted,
-          webhook("others", account="other") as others):
+          webhook("others", account="other") as others, webhook("second", inbox_prefix="second:") as second):
         # Short days make the gateway look for jobs more often.
-        store = Store("--lifecycle-day", "1s", settings=plain + secured + untrusted + others)
+        store = Store("--lifecycle-day", "1s", settings=plain + secured + untrusted + others + second)
         store.environment["SSL_CERT_FILE"] = str(trusted / "authority.pem")
         with store:
             yield store
@@ -109,6 +109,35 @@ def test_events_wait_in_order_for_a_failing_webhook_and_hold_up_no_other_bucket(
     failing.fails_with(HANG_UP)
     failing.status = 200
     failing.wait_for(*(f"ObjectCreated:Put {key}" for key in "cba"))
+
+
+def test_a_failing_webhook_holds_up_no_other_webhook_of_its_bucket(s3, bucket):
+    rules = [{"QueueArn": f"arn:cairn:sqs:::{name}", "Events": ALL,
+              "Filter": {"Key": {"FilterRules": [{"Name": "prefix", "Value": name}]}}} for name in ("plain", "second")]
+    s3.put_bucket_notification_configuration(Bucket=bucket, NotificationConfiguration={"QueueConfigurations": rules})
+    failing, working = INBOXES[bucket], INBOXES[f"second:{bucket}"]
+    failing.status = 500
+    for key in "plain1", "second1", "plain2", "second2":
+        s3.put_object(Bucket=bucket, Key=key)
+    working.wait_for("ObjectCreated:Put second1", "ObjectCreated:Put second2")
+    s3.put_object(Bucket=bucket, Key="second3")
+    working.wait_for(*(f"ObjectCreated:Put second{number}" for number in (1, 2, 3)))
+    failing.status = 200
+    failing.wait_for("ObjectCreated:Put plain1", "ObjectCreated:Put plain2")
+    assert working.statuses == [200] * 4, "an event was repeated"
+
+
+def test_queued_events_outlast_their_rules(s3, bucket):
+    inbox = notify(s3, bucket)
+    inbox.status = 500
+    s3.put_object(Bucket=bucket, Key="a")
+    s3.put_bucket_notification_configuration(Bucket=bucket, NotificationConfiguration={})
+    s3.put_object(Bucket=bucket, Key="without rules")
+    notify(s3, bucket, skip=True, Events=ALL[1:2])
+    s3.delete_object(Bucket=bucket, Key="a")
+    s3.put_bucket_notification_configuration(Bucket=bucket, NotificationConfiguration={})
+    inbox.status = 200
+    inbox.wait_for("ObjectCreated:Put a", "ObjectRemoved:Delete a")
 
 
 def test_deleting_a_bucket_waits_only_for_a_webhook_that_works(main, s3):

@@ -63,7 +63,9 @@ class Webhook(BaseHTTPRequestHandler):
         assert self.headers["x-cairn-signature"] == "sha256=" + hmac.digest(SECRET.encode(), body, "sha256").hex()
         assert self.path == TARGET
         message = json.loads(body)
-        status = INBOXES[message.get("Bucket") or message["Records"][0]["s3"]["bucket"]["name"]].receive(message)
+        assert isinstance(self.server, Server)
+        bucket = message.get("Bucket") or message["Records"][0]["s3"]["bucket"]["name"]
+        status = INBOXES[self.server.inbox_prefix + bucket].receive(message)
         # Every second response closes the connection without announcing it.
         self.close_connection = status == HANG_UP or hasattr(self, "answered")
         self.answered = True
@@ -73,12 +75,15 @@ class Webhook(BaseHTTPRequestHandler):
 
 class Server(ThreadingHTTPServer):
     request_queue_size = 64
+    inbox_prefix = ""
 
 
 @contextlib.contextmanager
-def webhook(name: str, certificates: Path | None = None, account: str = "main") -> Iterator[str]:
+def webhook(name: str, certificates: Path | None = None, account: str = "main",
+            inbox_prefix: str = "") -> Iterator[str]:
     """Runs a webhook, and yields its section of the configuration file."""
     with Server(("127.0.0.1", 0), Webhook) as server:
+        server.inbox_prefix = inbox_prefix
         if certificates:
             make_certificates(certificates)
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)

@@ -69,7 +69,7 @@ pub use data::description::{
     redirects_of,
 };
 pub use data::details::{DetailsPage, DetailsQuery, MAX_DETAILS, VersionDetails, VersionPosition};
-pub use data::event::{Cause, Event, EventId, EventKind, Via};
+pub use data::event::{Cause, Event, EventId, EventKind, EventPage, Via};
 pub use data::job::{Job, JobCounts, JobKind, JobStep, Pass};
 pub use data::lock::{ContainerLock, DefaultRetention, Lock, LockMode, Period, Retention};
 pub use data::object::{

@@ -7857,16 +7857,37 @@ pub struct ListEventsRequest {
     pub container: ::prost::alloc::string::String,
     #[prost(uint32, tag = "3")]
     pub limit: u32,
+    /// Lists only later events. Needs `is_selective`.
+    #[prost(message, optional, tag = "4")]
+    pub after: ::core::option::Option<EventId>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ListEventsResponse {
     #[prost(message, repeated, tag = "1")]
     pub events: ::prost::alloc::vec::Vec<Event>,
-    /// Whether the queue is full, and the webhook of its first event is dead. The gateway then drops that webhook's events.
+    /// Whether the queue is full, and `is_dead` holds. The gateway then drops the dead webhook's events.
     #[prost(bool, tag = "2")]
     pub must_cut: bool,
+    /// Whether the webhook of the queue's first event has accepted nothing for an hour.
+    #[prost(bool, tag = "3")]
+    pub is_dead: bool,
+    /// Whether events can be listed and removed out of order: from feature level 15 on.
+    #[prost(bool, tag = "4")]
+    pub is_selective: bool,
+    /// The oldest first. Left out if the request has `after`.
+    #[prost(message, repeated, tag = "5")]
+    pub former_rules: ::prost::alloc::vec::Vec<FormerRules>,
 }
+/// A notification configuration that was replaced or deleted while events were queued.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FormerRules {
+    /// The last event that was queued under it.
+    #[prost(message, optional, tag = "1")]
+    pub last: ::core::option::Option<EventId>,
+    #[prost(bytes = "vec", tag = "2")]
+    pub document: ::prost::alloc::vec::Vec<u8>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct EventsDoneRequest {
     #[prost(bytes = "vec", tag = "1")]
     pub request_id: ::prost::alloc::vec::Vec<u8>,
@@ -7877,6 +7898,9 @@ pub struct EventsDoneRequest {
     /// The last delivered event. It and all earlier ones are removed from the queue.
     #[prost(message, optional, tag = "4")]
     pub through: ::core::option::Option<EventId>,
+    /// Without `through`: the events to remove. Needs feature level 15.
+    #[prost(message, repeated, tag = "5")]
+    pub events: ::prost::alloc::vec::Vec<EventId>,
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]

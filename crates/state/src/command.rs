@@ -445,6 +445,12 @@ pub enum Command {
         principal: IdentityName,
         id: AccessKeyId,
     },
+    /// Removes delivered events from any place in a container's queue. Returns `Done`.
+    RemoveEvents {
+        container: ContainerId,
+        /// At most [`MAX_EVENT_BATCH`]. Those that are not queued are ignored.
+        events: Vec<EventId>,
+    },
 }
 
 impl From<Conversion> for Command {

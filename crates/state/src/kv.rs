@@ -220,6 +220,8 @@ kinds! {
     /// The console logins of a user or IAM role that have ended before their expiry.
     Logouts = 0xA8,
     ShareLink = 0xA9,
+    /// The earlier notification configurations of a container's queued events.
+    FormerRules = 0xAC,
 }
 
 /// A type that is stored as the value of a key.

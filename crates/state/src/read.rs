@@ -64,7 +64,9 @@ pub use iam::{
     identity_names, is_logged_out, list_identities, list_kms_keys, numbered_accounts,
     policies_bind, resolve_principal, share_links,
 };
-pub use job::{EventQueue, due_jobs, event_queue, events, jobs, jobs_of};
+pub use job::{
+    EventQueue, due_jobs, event_queue, events, events_after, former_rules, jobs, jobs_of,
+};
 pub use members::{invalid_token, members, set_layout, token};
 pub(crate) use object::extents_of;
 pub use object::{

@@ -6,8 +6,8 @@ use crate::{
 };
 use boxed::boxed;
 use model::{
-    AccountName, ContainerName, Event, EventId, Job, JobId, JobKind, JobStep, ReplicationStatus,
-    level,
+    AccountName, ContainerName, Event, EventId, EventPage, Job, JobId, JobKind, JobStep,
+    ReplicationStatus, level,
 };
 use proto::v1::{self, buckets_client::BucketsClient, list_replications_request::Kind};
 use std::sync::Arc;
@@ -117,35 +117,46 @@ impl Jobs {
         container: &ContainerName,
         limit: u32,
     ) -> Result<Vec<Event>, Error> {
-        let (events, _) = self.events_with_aliases(account, container, limit).await?;
-        Ok(events.into_iter().map(|(event, _)| event).collect())
+        let page = self.event_page(account, container, None, limit).await?;
+        Ok(page.events.into_iter().map(|(event, _)| event).collect())
     }
 
-    /// For gateways: like [`Self::events`], with the ID that each event's version had in a foreign store. Also
-    /// returns whether the queue is full, and the webhook of its first event is dead.
+    /// For gateways: like [`Self::events`], for those that are later than `after`, and with the state of the queue.
     #[doc(hidden)]
     #[boxed]
-    pub async fn events_with_aliases(
+    pub async fn event_page(
         &self,
         account: &AccountName,
         container: &ContainerName,
+        after: Option<EventId>,
         limit: u32,
-    ) -> Result<(Vec<(Event, Option<String>)>, bool), Error> {
+    ) -> Result<EventPage, Error> {
         let request = v1::ListEventsRequest {
             account: account.to_string(),
             container: container.to_string(),
             limit,
+            after: after.map(v1::EventId::from),
         };
         let route = CallRoute::container(account, container);
         let page =
             call!(self.metadata, route, Read, BucketsClient::list_events, request, level::EVENTS);
-        let with_alias = |mut event: v1::Event| {
-            let alias = event.alias.take();
-            Ok((event.try_into()?, alias))
-        };
         let page = page.await?;
-        let events: Result<Vec<_>, Error> = page.events.into_iter().map(with_alias).collect();
-        Ok((events?, page.must_cut))
+        let mut events = Vec::new();
+        for mut event in page.events {
+            let alias = event.alias.take();
+            events.push((Event::try_from(event)?, alias));
+        }
+        let mut former_rules = Vec::new();
+        for rules in page.former_rules {
+            former_rules.push((EventId::try_from(rules.last.unwrap_or_default())?, rules.document));
+        }
+        Ok(EventPage {
+            events,
+            former_rules,
+            is_dead: page.is_dead,
+            must_cut: page.must_cut,
+            is_selective: page.is_selective,
+        })
     }
 
     /// Removes the events up to and including `through`, an ID from [`Jobs::events`]. Idempotent.
@@ -162,6 +173,29 @@ impl Jobs {
             account: account.to_string(),
             container: container.to_string(),
             through: Some(through.into()),
+            events: Vec::new(),
+        };
+        let route = CallRoute::container(account, container);
+        call!(self.metadata, route, Write, BucketsClient::events_done, request, level::EVENTS)
+            .await?;
+        Ok(())
+    }
+
+    /// Removes up to 1,000 events from any place in the queue. Idempotent. Needs [`EventPage::is_selective`].
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn remove_events(
+        &self,
+        account: &AccountName,
+        container: &ContainerName,
+        events: Vec<EventId>,
+    ) -> Result<(), Error> {
+        let request = v1::EventsDoneRequest {
+            request_id: self.metadata.request_id(),
+            account: account.to_string(),
+            container: container.to_string(),
+            through: None,
+            events: events.into_iter().map(v1::EventId::from).collect(),
         };
         let route = CallRoute::container(account, container);
         call!(self.metadata, route, Write, BucketsClient::events_done, request, level::EVENTS)

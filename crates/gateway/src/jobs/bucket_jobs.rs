@@ -2,8 +2,7 @@
 
 use crate::{
     jobs::{
-        circuit_breaker::WebhookBreaker,
-        deliver,
+        deliver::{self, DeliveryMemory},
         lease::{JobLease, TurnError},
         lifecycle,
         schedule::{DueJob, JobSource, MIN_POLL_INTERVAL, RETRY_PAUSE},
@@ -36,7 +35,7 @@ const MAX_POLL_INTERVAL: Duration = Duration::from_secs(5);
 pub struct BucketJobs {
     gateway: Gateway,
     kind: JobKind,
-    breaker: Arc<WebhookBreaker>,
+    memory: Arc<DeliveryMemory>,
     next_long_list: Instant,
 }
 
@@ -45,7 +44,7 @@ impl BucketJobs {
         Self {
             gateway: gateway.clone(),
             kind,
-            breaker: Arc::default(),
+            memory: Arc::default(),
             next_long_list: Instant::now(),
         }
     }
@@ -80,7 +79,7 @@ impl JobSource for BucketJobs {
         let due = |job: Job| DueJob {
             account: job.account.clone(),
             container: job.container.clone(),
-            turn: take_turn(self.gateway.clone(), self.breaker.clone(), job).boxed(),
+            turn: take_turn(self.gateway.clone(), self.memory.clone(), job).boxed(),
         };
         jobs.into_iter().map(due).collect()
     }
@@ -91,13 +90,13 @@ impl JobSource for BucketJobs {
     }
 }
 
-async fn take_turn(gateway: Gateway, breaker: Arc<WebhookBreaker>, job: Job) {
+async fn take_turn(gateway: Gateway, memory: Arc<DeliveryMemory>, job: Job) {
     let kind = job.kind;
     let turn = async {
         let lease = JobLease::acquire(&gateway, job).await?;
         match kind {
             JobKind::Lifecycle => Box::pin(lifecycle::run_turn(&gateway, lease)).await,
-            JobKind::Notifications => Box::pin(deliver::run_turn(&gateway, &breaker, lease)).await,
+            JobKind::Notifications => Box::pin(deliver::run_turn(&gateway, &memory, lease)).await,
         }
     };
     if let Err(TurnError::Failed(error)) = turn.await {

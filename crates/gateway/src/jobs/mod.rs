@@ -7,6 +7,7 @@ pub mod abandoned_uploads;
 pub mod bucket_jobs;
 mod circuit_breaker;
 mod deliver;
+mod event_lane;
 mod lease;
 mod lifecycle;
 pub mod schedule;

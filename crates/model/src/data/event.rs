@@ -71,3 +71,19 @@ pub struct Event {
     /// The request that caused the change.
     pub cause: Cause,
 }
+
+/// Queued events of a container, with what a gateway needs to know to deliver them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct EventPage {
+    /// The events, each with the ID that its version had in a foreign store.
+    pub events: Vec<(Event, Option<String>)>,
+    /// In the queue's first page: the earlier notification configurations of the queued events, the oldest first. Each has
+    /// the last event that was queued under it.
+    pub former_rules: Vec<(EventId, Vec<u8>)>,
+    /// Whether the webhook of the queue's first event has accepted nothing for an hour.
+    pub is_dead: bool,
+    /// Whether that is so, and the queue is full.
+    pub must_cut: bool,
+    /// Whether events can be listed and removed out of order.
+    pub is_selective: bool,
+}

@@ -50,6 +50,7 @@ impl Command {
                 | Self::ReleaseBucket { .. }
                 | Self::PutDocument(PutDocument { bytes: None, .. })
                 | Self::EventsDone { .. }
+                | Self::RemoveEvents { .. }
                 | Self::RecordJob(_)
                 | Self::RecordReplication(_)
                 | Self::RecordDataCheck { .. }

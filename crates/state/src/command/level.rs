@@ -137,6 +137,7 @@ impl Command {
             | Self::TakeOverContainers { .. } => level::ACCESS_KEYS,
             Self::PutDocument(command) => configuration(command.kind),
             Self::EventsDone { .. } => level::EVENTS,
+            Self::RemoveEvents { .. } => level::EVENT_BACKLOG,
             Self::StorePack(command) => level::SMALL_OBJECTS
                 .max(method(command.extent.method))
                 .max(if command.relabel.is_empty() { 0 } else { level::REENCODING }),

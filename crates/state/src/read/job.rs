@@ -22,17 +22,23 @@ pub struct EventQueue {
     pub job: Job,
     /// The event that was added last.
     pub added: Option<EventId>,
-    /// The event that was removed last.
+    /// No event up to this one is queued.
     pub removed: Option<EventId>,
     /// Since when a webhook has accepted no event.
     pub failing_since: Option<LogTime>,
 }
 
-/// The queue of a container, if it has a notification configuration.
+/// The queue of a container, if it has a notification configuration or queued events.
 pub fn event_queue(view: &dyn Read, id: &ContainerId) -> Result<Option<EventQueue>, Failure> {
     let Some(record) = job::read(view, id, JobKind::Notifications)? else { return Ok(None) };
     let JobRecord { job, added, removed, failing_since } = record;
     Ok(Some(EventQueue { job, added, removed, failing_since }))
+}
+
+/// The earlier notification configurations of the queued events, the oldest first. Each has the last event that was queued
+/// under it.
+pub fn former_rules(view: &dyn Read, id: &ContainerId) -> Result<Vec<(EventId, Vec<u8>)>, Failure> {
+    Ok(event::former_rules(view, id)?.0)
 }
 
 /// The jobs of a container.
@@ -92,9 +98,19 @@ pub fn due_jobs(
 
 /// The oldest events of a container: at most `limit`, and at most [`MAX_EVENT_BATCH`].
 pub fn events(view: &dyn Read, id: &ContainerId, limit: usize) -> Result<Vec<Event>, Failure> {
+    events_after(view, id, None, limit)
+}
+
+/// Like [`events`], for those that are later than `after`.
+pub fn events_after(
+    view: &dyn Read,
+    id: &ContainerId,
+    after: Option<EventId>,
+    limit: usize,
+) -> Result<Vec<Event>, Failure> {
     let Some(job) = job::read(view, id, JobKind::Notifications)? else { return Ok(Vec::new()) };
     let mut events = Vec::new();
-    for pair in event::pending(view, id, &job).take(limit.min(MAX_EVENT_BATCH)) {
+    for pair in event::pending(view, id, job.removed.max(after)).take(limit.min(MAX_EVENT_BATCH)) {
         let (key, value) = pair?;
         let event::EventRecord { kind, time, object, version, size, etag, cause, .. } =
             kv::decode(&key, &value)?;

@@ -33,10 +33,9 @@ impl TestPartition {
 
     /// Whether any record of a bucket configuration, an event or a job remains.
     pub(super) fn has_bucket_records(&self) -> bool {
-        self.memory
-            .0
-            .keys()
-            .any(|key| (RecordKind::Document as u8..=RecordKind::JobDue as u8).contains(&key[0]))
+        let kinds = RecordKind::Document as u8..=RecordKind::JobDue as u8;
+        let mut keys = self.memory.0.keys();
+        keys.any(|key| kinds.contains(&key[0]) || key[0] == RecordKind::FormerRules as u8)
     }
 }
 

@@ -32,7 +32,16 @@ fn entries_of_all_levels() -> Vec<(u32, Entry)> {
         (2..=level::HIGHEST).map(|level| (level, entries_of(samples::commands_of_level(level))));
     let of_upgrade = entries_of(vec![Command::SuspendUnusedGrants(vec!["a".parse().unwrap()])]);
     let of_sets = entries_of(super::sets::samples());
-    let all = [(0, entries()), (0, of_upgrade), (level::SETS, of_sets)].into_iter().chain(later);
+    let events = vec![model::EventId { sequence: 7, number: 1 }];
+    let container = model::ContainerId([1; 32]);
+    let of_events = entries_of(vec![Command::RemoveEvents { container, events }]);
+    let all = [
+        (0, entries()),
+        (0, of_upgrade),
+        (level::SETS, of_sets),
+        (level::EVENT_BACKLOG, of_events),
+    ];
+    let all = all.into_iter().chain(later);
     all.flat_map(|(level, entries)| entries.into_iter().map(move |entry| (level, entry))).collect()
 }
 
@@ -88,7 +97,7 @@ fn every_command_reads_back() {
     numbers.sort_unstable();
     numbers.dedup();
     // Every command needs a sample. When you add a command, add its sample and increase this count.
-    assert_eq!(numbers, (0..118).collect::<Vec<u8>>());
+    assert_eq!(numbers, (0..119).collect::<Vec<u8>>());
 }
 
 #[test]
@@ -336,6 +345,7 @@ fn decode_as_every_record(key: &[u8], value: &[u8]) {
     let _ = kv::decode::<kv::admin::access_key::DeletedKey>(key, value);
     let _ = kv::decode::<kv::admin::access_key::KeyUse>(key, value);
     let _ = kv::decode::<kv::admin::console::Logouts>(key, value);
+    let _ = kv::decode::<kv::containers::event::FormerRules>(key, value);
     let _ = kv::decode::<kv::admin::console::ShareLinkRecord>(key, value);
     let _ = kv::decode::<kv::containers::irreversible::IrreversibleChanges>(key, value);
     let _ = kv::decode::<kv::containers::irreversible::ContainerDeletion>(key, value);
@@ -367,6 +377,7 @@ fn the_samples_write_every_kind_of_record() {
     }
     kinds.extend(super::writers::kinds_written_by_deletions());
     kinds.extend(super::volume_status::after_rollback().memory.0.keys().map(|key| key[0]));
+    kinds.extend(super::jobs::with_former_rules().memory.0.keys().map(|key| key[0]));
     kinds.extend(super::sets::after_samples().memory.0.keys().map(|key| key[0]));
     kinds
         .extend(super::downtimes::after_nights(level::HIGHEST).0.memory.0.keys().map(|key| key[0]));

@@ -256,12 +256,47 @@ fn from_level_15_a_long_queue_drops_nothing_and_is_removed_in_steps() {
     let job = full.job(Notifications);
     assert_eq!((job.waiting, job.dropped), (MAX_PENDING_EVENTS + 1, 1));
     assert_eq!(read::events(&full.memory, &container(), 1).unwrap()[0].size, 1);
-    let mut other = full.clone();
+    full.apply_ok(put_configuration(DocumentKind::Notifications, None));
     for complete in [false, true] {
-        let removed = full.run(put_configuration(DocumentKind::Notifications, None));
-        assert_eq!(removed, Ok(CommandResponse::DocumentPut { complete }));
-        let deleted = other.run(Command::DeleteContainer { container: container() });
+        let deleted = full.run(Command::DeleteContainer { container: container() });
         assert_eq!(deleted, Ok(CommandResponse::ContainerDeleted { complete }));
     }
-    assert!(!full.has_bucket_records() && !other.has_bucket_records());
+    assert!(!full.has_bucket_records());
+}
+
+/// Two events of the configuration `rules` and one of `other`, which was deleted.
+pub(super) fn with_former_rules() -> TestPartition {
+    let mut partition =
+        TestPartition::with_configuration(DocumentKind::Notifications, Versioning::Suspended);
+    partition.store(Rules::S3, 1);
+    partition.store(Rules::S3, 2);
+    partition.apply_ok(put_configuration(DocumentKind::Notifications, Some(b"other")));
+    partition.store(Rules::S3, 3);
+    partition.apply_ok(put_configuration(DocumentKind::Notifications, None));
+    partition
+}
+
+#[test]
+fn events_leave_in_any_order_and_keep_their_rules_until_then() {
+    let mut partition = with_former_rules();
+    let queued = |partition: &TestPartition| {
+        let events = read::events(&partition.memory, &container(), 9).unwrap();
+        Vec::from_iter(events.iter().map(|event| event.id))
+    };
+    let former = |partition: &TestPartition| read::former_rules(&partition.memory, &container());
+    let dequeue = |events| Command::RemoveEvents { container: container(), events };
+    partition.store(Rules::S3, 4);
+    let [first, second, third] = queued(&partition)[..] else { panic!("not three events") };
+    let rules = [(second, b"rules".to_vec()), (third, b"other".to_vec())];
+    let later = read::events_after(&partition.memory, &container(), Some(second), 9).unwrap();
+    assert_eq!((later.len(), later[0].id), (1, third));
+
+    partition.apply_ok(dequeue(vec![second, second]));
+    assert_eq!((queued(&partition), partition.job(Notifications).waiting), (vec![first, third], 2));
+    assert_eq!(former(&partition).unwrap(), rules);
+    partition.apply_ok(dequeue(vec![first]));
+    assert_eq!(former(&partition).unwrap(), rules[1..]);
+    partition.apply_ok(dequeue(vec![third]));
+    assert_eq!(read::jobs_of(&partition.memory, &container()).unwrap(), []);
+    assert_eq!((former(&partition).unwrap(), partition.due_jobs(&mut 0)), (vec![], vec![]));
 }

@@ -80,7 +80,8 @@ impl QueueLimit {
     }
 }
 
-fn is_dead(queue: &EventQueue, now: LogTime) -> bool {
+/// Whether the webhook of the first event is dead.
+pub(crate) fn is_dead(queue: &EventQueue, now: LogTime) -> bool {
     queue.failing_since.is_some_and(|since| now.since(since) >= DEAD_AFTER)
 }
 

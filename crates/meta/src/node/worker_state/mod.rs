@@ -3,7 +3,7 @@
 mod busy_nodes;
 pub(crate) mod census;
 pub(crate) mod damage_reports;
-mod event_backlogs;
+pub(crate) mod event_backlogs;
 mod gateways;
 mod idle;
 pub(crate) mod last_copies;

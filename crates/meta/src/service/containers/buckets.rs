@@ -21,6 +21,7 @@ impl Services {
         self.check_replica_document(&id, &name, kind, message.document.as_deref()).await?;
         let level = confirmed_level(self.node.partition_for_container(&id)?).await?;
         check_bucket_policy(level, kind, message.document.as_deref())?;
+        let is_deletion = message.document.is_none();
         let command = Command::PutDocument(PutDocument {
             container: id,
             incarnation: message.incarnation,
@@ -29,8 +30,7 @@ impl Services {
         });
         let partition = self.node.partition_for_container(&id)?;
         if kind == model::DocumentKind::Notifications && partition.is_leader() {
-            // Queued events follow the rules at their delivery. The change goes on in any case: it ends a backlog.
-            self.await_delivery(partition, &id).await?;
+            self.prepare_new_rules(partition, &id, is_deletion).await?;
         }
         match self.propose(partition, &message.request_id, command).await? {
             CommandResponse::DocumentPut { complete } => Ok(v1::StepResponse { complete }),

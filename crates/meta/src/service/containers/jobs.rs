@@ -3,10 +3,13 @@
 
 use crate::{
     consensus::partition::RequestError,
-    node::foreign::{Freshness, PartitionRead, PartitionView},
+    node::{
+        foreign::{Freshness, PartitionRead, PartitionView},
+        worker_state::event_backlogs,
+    },
     service::{Services, parse_container, unexpected_result},
 };
-use model::{Error, ErrorKind, Job, JobId, JobKind, JobStep, PartitionId, Subject};
+use model::{Error, ErrorKind, EventId, Job, JobId, JobKind, JobStep, PartitionId, Subject};
 use proto::v1;
 use state::{Command, CommandResponse, ExpectedJob, LogTime, RecordJob, read};
 use std::collections::BTreeMap;
@@ -187,16 +190,27 @@ impl Services {
         let (_, _, id) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&id)?;
         let view = partition.linearizable_view().await?;
-        let limit = self.node.workers.event_backlogs.limit(&id);
-        let must_cut = limit
-            .zip(read::event_queue(&*view, &id)?)
-            .is_some_and(|(limit, queue)| limit.must_cut(&queue, partition.time(self.node.now())));
-        let mut events = Vec::new();
-        for event in read::events(&*view, &id, message.limit as usize)? {
-            let alias = read::event_alias(&*view, &id, event.id)?;
-            events.push(v1::Event { alias, ..event.into() });
+        let now = partition.time(self.node.now());
+        let mut page = v1::ListEventsResponse {
+            is_selective: partition.feature_level() >= model::level::EVENT_BACKLOG,
+            ..Default::default()
+        };
+        if let Some(queue) = read::event_queue(&*view, &id)? {
+            let limit = self.node.workers.event_backlogs.limit(&id);
+            page.must_cut = limit.is_some_and(|limit| limit.must_cut(&queue, now));
+            page.is_dead = event_backlogs::is_dead(&queue, now);
         }
-        Ok(v1::ListEventsResponse { events, must_cut })
+        let after = message.after.map(EventId::try_from).transpose()?;
+        for event in read::events_after(&*view, &id, after, message.limit as usize)? {
+            let alias = read::event_alias(&*view, &id, event.id)?;
+            page.events.push(v1::Event { alias, ..event.into() });
+        }
+        if after.is_none() {
+            for (last, document) in read::former_rules(&*view, &id)? {
+                page.former_rules.push(v1::FormerRules { last: Some(last.into()), document });
+            }
+        }
+        Ok(page)
     }
 
     pub(crate) async fn events_done(
@@ -204,8 +218,13 @@ impl Services {
         message: v1::EventsDoneRequest,
     ) -> Result<v1::Empty, RequestError> {
         let (_, _, id) = parse_container(&message.account, &message.container)?;
-        let through = message.through.ok_or_else(|| Error::invalid("the last event is missing"))?;
-        let command = Command::EventsDone { container: id, through: through.try_into()? };
+        let command = match message.through {
+            Some(through) => Command::EventsDone { container: id, through: through.try_into()? },
+            None => {
+                let events = message.events.into_iter().map(EventId::try_from);
+                Command::RemoveEvents { container: id, events: events.collect::<Result<_, _>>()? }
+            }
+        };
         self.propose(self.node.partition_for_container(&id)?, &message.request_id, command).await?;
         Ok(v1::Empty {})
     }

@@ -1,9 +1,8 @@
 //! Events that wait for delivery, by container and in the order of the log.
 
-use super::job::JobRecord;
 use crate::{
     Date, Fatal, added,
-    kv::{Record, RecordKey, RecordKind, between, key::KeyParser, malformed_key},
+    kv::{Record, RecordKey, RecordKind, between, get, key::KeyParser, malformed_key},
 };
 use kvstore::{Pairs, Read};
 use model::{Cause, ContainerId, EventId, EventKind, ObjectName, VersionId};
@@ -35,6 +34,21 @@ impl Record for EventRecord {
     }
 }
 
+/// The notification configurations that were replaced or deleted while events were queued, the oldest first. Each has the
+/// last event that was queued under it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FormerRules(pub(crate) Vec<(EventId, Vec<u8>)>);
+
+impl Record for FormerRules {}
+
+pub(crate) fn former_rules_key(container: &ContainerId) -> RecordKey {
+    RecordKey::new(RecordKind::FormerRules).bytes(&container.0)
+}
+
+pub(crate) fn former_rules(view: &dyn Read, id: &ContainerId) -> Result<FormerRules, Fatal> {
+    Ok(get(view, former_rules_key(id).as_bytes())?.unwrap_or_default())
+}
+
 fn all(container: &ContainerId) -> RecordKey {
     RecordKey::new(RecordKind::Event).bytes(&container.0)
 }
@@ -43,9 +57,13 @@ pub(crate) fn key(container: &ContainerId, id: EventId) -> RecordKey {
     all(container).u64(id.sequence).bytes(&id.number.to_be_bytes())
 }
 
-/// The events of a container, the oldest first.
-pub(crate) fn pending<'a>(view: &'a dyn Read, id: &ContainerId, job: &JobRecord) -> Pairs<'a> {
-    between(view, &job.removed.map_or_else(|| all(id), |removed| key(id, removed)), &all(id))
+/// The events of a container that are later than `after`, the oldest first.
+pub(crate) fn pending<'a>(
+    view: &'a dyn Read,
+    id: &ContainerId,
+    after: Option<EventId>,
+) -> Pairs<'a> {
+    between(view, &after.map_or_else(|| all(id), |after| key(id, after).u8(0)), &all(id))
 }
 
 pub(crate) fn id(key: &[u8]) -> Result<EventId, Fatal> {

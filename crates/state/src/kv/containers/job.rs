@@ -13,7 +13,7 @@ pub(crate) struct JobRecord {
     pub(crate) job: Job,
     /// The event that was added last.
     pub(crate) added: Option<EventId>,
-    /// The event that was removed last. Scans start here, to skip the tombstones of earlier events.
+    /// No event up to this one is queued. Scans start here, to skip the tombstones of earlier events.
     pub(crate) removed: Option<EventId>,
     /// Since when a webhook has accepted no event; added in format 2.
     #[serde(skip)]

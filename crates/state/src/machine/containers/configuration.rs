@@ -18,9 +18,10 @@ use crate::{
     machine::ApplyContext,
     reason::Reason,
 };
-use model::{ContainerId, DocumentKind, MAX_DOCUMENT_BYTES};
+use model::{ContainerId, DocumentKind, JobKind, MAX_DOCUMENT_BYTES};
 
-/// Writes or removes a configuration. A removal takes several commands if many events are pending.
+/// Writes or removes a configuration. Below feature level 15 a removal discards the pending events, which may take several
+/// commands.
 pub(crate) fn put(
     cx: &mut ApplyContext,
     command: &PutDocument,
@@ -29,8 +30,14 @@ pub(crate) fn put(
     let kind = command.kind;
     let mut container = container::configurable(cx, id)?;
     container.check_incarnation(command.incarnation)?;
+    let has_events =
+        kind == DocumentKind::Notifications && job::keep_rules(cx, id, command.bytes.as_deref())?;
     if let Some(bytes) = &command.bytes {
         write(cx, id, &mut container, kind, bytes)?;
+    } else if has_events {
+        cx.txn.delete(configuration::key(id, kind).into_bytes());
+        container.configurations.remove(&kind);
+        job::start(cx, id, &container, JobKind::Notifications)?;
     } else {
         let is_removed = job::remove_configurations(cx, id, &[kind])?;
         if !is_removed {

@@ -284,7 +284,10 @@ fn remove_dependents(
         return Ok(false);
     }
 
-    let configurations: Vec<_> = container.configurations.keys().copied().collect();
+    let mut configurations: Vec<_> = container.configurations.keys().copied().collect();
+    if !kv::containers::event::former_rules(&cx.txn, id)?.0.is_empty() {
+        configurations.push(model::DocumentKind::Notifications);
+    }
     Ok(job::remove_configurations(cx, id, &configurations)?)
 }
 

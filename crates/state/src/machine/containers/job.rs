@@ -12,9 +12,9 @@ use crate::{
     kv::{
         self, IndexEntry,
         containers::{
-            configuration,
+            configuration::{self, ConfigurationRecord},
             container::ContainerRecord,
-            event::{self, EventRecord},
+            event::{self, EventRecord, FormerRules},
             job::{self, JobRecord},
         },
         replication::source,
@@ -158,7 +158,7 @@ fn record_delivery(cx: &ApplyContext, record: &mut JobRecord, counts: JobCounts,
     }
     let dropped = if pauses { 0 } else { counts.failed };
     record.job.dropped = record.job.dropped.saturating_add(dropped);
-    if dropped > 0 || record.job.is_failing() {
+    if (dropped > 0 && record.job.waiting > 0) || record.job.is_failing() {
         record.failing_since.get_or_insert(cx.log_time());
     } else {
         record.failing_since = None;
@@ -179,6 +179,35 @@ fn available_job(cx: &ApplyContext, command: &RecordJob) -> Result<JobRecord, Ap
     }
 }
 
+/// Keeps the notification configuration for the events that were queued under it, before `new` replaces it. Returns whether
+/// there are events that outlast the configuration.
+pub(crate) fn keep_rules(
+    cx: &mut ApplyContext,
+    id: &ContainerId,
+    new: Option<&[u8]>,
+) -> Result<bool, Fatal> {
+    if cx.partition.feature_level < level::EVENT_BACKLOG {
+        return Ok(false);
+    }
+    let queue = job::read(&cx.txn, id, JobKind::Notifications)?;
+    let Some(last) = queue.filter(|it| it.job.waiting > 0).and_then(|it| it.added) else {
+        return Ok(false);
+    };
+    let key = configuration::key(id, DocumentKind::Notifications);
+    let rules: Option<ConfigurationRecord> = kv::get(&cx.txn, key.as_bytes())?;
+    let FormerRules(mut former) = event::former_rules(&cx.txn, id)?;
+    let has_new_events = former.last().is_none_or(|(covered, _)| *covered < last);
+    if let Some(ConfigurationRecord(rules)) = rules
+        && has_new_events
+        && new != Some(rules.as_slice())
+    {
+        former.pop_if(|(_, earlier)| *earlier == rules);
+        former.push((last, rules));
+        kv::put(&mut cx.txn, event::former_rules_key(id), &FormerRules(former))?;
+    }
+    Ok(true)
+}
+
 /// Removes bucket configurations with their jobs and events. If there are more events than one command can remove, it
 /// removes only events and returns false.
 pub(crate) fn remove_configurations(
@@ -197,11 +226,16 @@ pub(crate) fn remove_configurations(
         cx.txn.delete(configuration::key(id, *kind).into_bytes());
         let Some(kind) = kind.job() else { continue };
         if let Some(mut record) = job::read(&cx.txn, id, kind)? {
-            schedule(cx, id, &mut record.job, None)?;
-            cx.txn.delete(job::key(id, kind).into_bytes());
+            remove_job(cx, id, &mut record.job)?;
         }
     }
     Ok(true)
+}
+
+fn remove_job(cx: &mut ApplyContext, id: &ContainerId, job: &mut Job) -> Result<(), Fatal> {
+    schedule(cx, id, job, None)?;
+    cx.txn.delete(job::key(id, job.kind).into_bytes());
+    Ok(())
 }
 
 /// Schedules sending the container's state to its webhooks, once for all pending touches.
@@ -269,9 +303,61 @@ fn dequeue(cx: &mut ApplyContext, id: &ContainerId, through: EventId) -> Result<
     let complete = events.len() <= MAX_EVENT_BATCH;
     events.truncate(MAX_EVENT_BATCH);
     remove_events(cx, id, &mut record, &events);
-    let due = record.job.due.map_or(cx.log_time(), LogTime::from_micros);
-    save(cx, id, &mut record, due)?;
+    save_shortened(cx, id, &mut record)?;
     Ok(complete)
+}
+
+/// Removes events from any place in the queue.
+pub(crate) fn remove_listed(
+    cx: &mut ApplyContext,
+    id: &ContainerId,
+    events: &[EventId],
+) -> Result<CommandResponse, ApplyError> {
+    if events.len() > MAX_EVENT_BATCH {
+        return Err(Reason::TooManyEvents.into());
+    }
+    let Some(mut record) = job::read(&cx.txn, id, JobKind::Notifications)? else {
+        return Ok(CommandResponse::Done);
+    };
+    // Without a queued event before them, later scans can skip the tombstones.
+    let mut first = oldest(cx, id, &record, 1)?.pop();
+    for listed in events {
+        let key = event::key(id, *listed);
+        if first == Some(*listed) {
+            remove_events(cx, id, &mut record, &[*listed]);
+            first = oldest(cx, id, &record, 1)?.pop();
+        } else if kv::get::<EventRecord>(&cx.txn, key.as_bytes())?.is_some() {
+            cx.txn.delete(key.into_bytes());
+            cx.txn.decrease("job.waiting", &mut record.job.waiting, 1);
+        }
+    }
+    save_shortened(cx, id, &mut record)?;
+    Ok(CommandResponse::Done)
+}
+
+/// Writes a job after the removal of events. Former rules go with their last event, and so does a job without rules.
+fn save_shortened(
+    cx: &mut ApplyContext,
+    id: &ContainerId,
+    record: &mut JobRecord,
+) -> Result<(), Fatal> {
+    let FormerRules(mut former) = event::former_rules(&cx.txn, id)?;
+    if !former.is_empty() {
+        let first = oldest(cx, id, record, 1)?.pop();
+        let count = former.len();
+        former.retain(|(last, _)| first.is_some_and(|first| first <= *last));
+        if former.is_empty() {
+            cx.txn.delete(event::former_rules_key(id).into_bytes());
+            let rules = configuration::key(id, DocumentKind::Notifications);
+            if kv::get::<ConfigurationRecord>(&cx.txn, rules.as_bytes())?.is_none() {
+                return remove_job(cx, id, &mut record.job);
+            }
+        } else if former.len() < count {
+            kv::put(&mut cx.txn, event::former_rules_key(id), &FormerRules(former))?;
+        }
+    }
+    let due = record.job.due.map_or(cx.log_time(), LogTime::from_micros);
+    save(cx, id, record, due)
 }
 
 /// The ids of the oldest pending events.
@@ -282,7 +368,7 @@ fn oldest(
     limit: usize,
 ) -> Result<Vec<EventId>, Fatal> {
     let mut ids = Vec::new();
-    for pair in event::pending(&cx.txn, id, record).take(limit) {
+    for pair in event::pending(&cx.txn, id, record.removed).take(limit) {
         let (key, _) = pair?;
         ids.push(event::id(&key)?);
     }
