@@ -28,6 +28,15 @@ pub enum Error {
         #[source]
         source: Box<dyn std::error::Error + Send + Sync>,
     },
+    /// A sync was not begun, because the [`SpaceCheck`](crate::SpaceCheck) failed. The store keeps the changes in
+    /// memory, and the sync can be tried again.
+    #[error(
+        "the disk lacks the {bytes} free bytes for a sync of the state store: delete other files on it"
+    )]
+    NoSpace {
+        /// The space that the sync may fill.
+        bytes: u64,
+    },
     /// A key is empty, reserved, or longer than [`MAX_KEY_BYTES`](crate::MAX_KEY_BYTES).
     #[error("cannot store a key of {bytes} bytes: it is empty, reserved or too long")]
     Key {

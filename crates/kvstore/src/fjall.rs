@@ -25,7 +25,7 @@ mod view;
 pub(crate) mod wording;
 mod worker;
 
-use crate::{Error, Store};
+use crate::{Error, SpaceCheck, Store};
 use ::fjall::compaction::Leveled;
 use ::fjall::config::{CompressionPolicy, PartitioningPolicy};
 use ::fjall::{CompressionType, Database, Keyspace, KeyspaceCreateOptions, PersistMode};
@@ -36,8 +36,8 @@ use partition::PartitionStore;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 /// The longest partition name: the engine's limit of 255 bytes, less space for the generation suffix.
 const MAX_NAME_BYTES: usize = 200;
@@ -89,6 +89,7 @@ struct DatabaseState {
     memtable_budget: Arc<MemoryBudget>,
     /// Total bytes of the buffers that were written to the journal.
     journaled: AtomicU64,
+    has_space: OnceLock<SpaceCheck>,
 }
 
 impl FjallDatabase {
@@ -116,6 +117,7 @@ impl FjallDatabase {
             large_value_budget: MemoryBudget::new(4 * third, 4 * third),
             memtable_budget: MemoryBudget::new(2 * third, third),
             journaled: AtomicU64::new(0),
+            has_space: OnceLock::new(),
         };
         Ok(Self { shared: Arc::new(shared), partitions: Arc::default() })
     }
@@ -132,6 +134,11 @@ impl FjallDatabase {
         let partition = Arc::new(PartitionStore::open(self.shared.clone(), name)?);
         partitions.insert(name.to_owned(), partition.clone());
         Ok(partition)
+    }
+
+    /// Makes every sync ask `check` before it begins. Only the first call has an effect.
+    pub fn set_space_check(&self, check: SpaceCheck) {
+        self.shared.has_space.get_or_init(|| check);
     }
 
     /// The most unmerged runs of tables that any partition has. Each read searches all of its partition's.

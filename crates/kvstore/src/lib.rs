@@ -44,6 +44,9 @@ pub type Change = (Vec<u8>, Option<Vec<u8>>);
 /// An iterator over the pairs of a range. It stops after an error.
 pub type Pairs<'a> = Box<dyn Iterator<Item = Result<Pair, Error>> + Send + 'a>;
 
+/// Whether the disk has room for this many bytes. It runs before a sync, and may block.
+pub type SpaceCheck = Box<dyn Fn(u64) -> bool + Send + Sync>;
+
 /// A snapshot. Keep it for one request only: data that it can see cannot be reclaimed.
 pub trait Read: Send + Sync {
     /// The value of a key.
@@ -89,7 +92,7 @@ pub trait Store: Send + Sync + 'static {
     fn write(&self, batch: Vec<Change>) -> Result<(), Error>;
 
     /// Makes all batches written so far survive a loss of power. Also starts the compactions that are due, so call
-    /// this regularly, even without writes.
+    /// this regularly, even without writes. After any error but [`Error::NoSpace`], the store rejects all writes.
     fn sync(&self) -> Result<(), Error>;
 
     /// How long to pause before the next write, so that compactions keep up: at most a second. A writer of unbounded

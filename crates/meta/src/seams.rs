@@ -41,6 +41,9 @@ pub trait PartitionStores: Send + Sync + 'static {
     /// The store of one partition, empty if it is new.
     fn partition(&self, name: &str) -> Result<Arc<dyn Store>, kvstore::Error>;
 
+    /// Makes every sync ask `check` for space before it begins.
+    fn set_space_check(&self, _check: kvstore::SpaceCheck) {}
+
     /// Deletes the files that all stores share, which keep the values of removed keys.
     fn replace_journal(&self) -> Result<(), kvstore::Error> {
         Ok(())

@@ -273,6 +273,11 @@ impl Wal {
         self.controls.release_space.get_or_init(|| release);
     }
 
+    /// Whether a write has found the disk full in spite of the emergency space. All calls wait behind it.
+    pub fn waits_for_space(&self) -> bool {
+        self.controls.waits_for_space.load(Relaxed)
+    }
+
     /// Sets the size that the caller keeps the files below, by purging [`Wal::groups_over_budget`]. New segments get a
     /// small part of it. There is no budget at first.
     pub fn set_budget(&self, bytes: u64) {

@@ -17,7 +17,7 @@ use std::thread::{self, JoinHandle};
 use std::time::Instant;
 
 /// The engine merges the newest tables once there are this many.
-const MERGED_TABLES: usize = 4;
+pub(super) const MERGED_TABLES: usize = 4;
 
 /// With this many unmerged runs a sweep pauses, so that it does not slow the writer down.
 const MAX_RUNS_FOR_SWEEP: usize = 7;

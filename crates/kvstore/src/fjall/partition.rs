@@ -3,6 +3,7 @@
 use super::DatabaseState;
 use super::budget::BudgetShare;
 use super::buffer::{BufferSize, BufferSnapshot, WriteBuffer};
+use super::compactor::MERGED_TABLES;
 use super::flush::BufferFlusher;
 use super::key_index::{KeyIndex, KeyIndexes};
 use super::throttle::WriteThrottle;
@@ -24,6 +25,9 @@ const FORCED_SYNC_PERCENT: u64 = 150;
 
 /// With this many unmerged runs, the throttle has not sufficed, and a sync waits. The engine's format holds 255.
 const MAX_UNMERGED_RUNS: usize = 128;
+
+/// The most that a compaction writes before it frees the tables that it has read.
+const MERGE_BYTES: u64 = 12 * super::TABLE_BYTES;
 
 /// How often such a sync counts the runs.
 const MERGE_POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -178,6 +182,19 @@ impl PartitionStore {
         )
     }
 
+    /// Fails unless the disk has room for the active buffer, and for the merge that its table would start. The engine
+    /// does not survive a failure of either.
+    fn check_space(&self) -> Result<(), Error> {
+        let Some(has_space) = self.shared.has_space.get() else { return Ok(()) };
+        let size = self.layers.read().active.read().size();
+        let buffer_bytes = size.records + size.large;
+        let starts_merge = self.unmerged_runs() + usize::from(buffer_bytes > 0) >= MERGED_TABLES;
+        let merge_bytes =
+            if starts_merge { MERGE_BYTES.min(self.size() + buffer_bytes) } else { 0 };
+        let bytes = buffer_bytes + merge_bytes;
+        if bytes == 0 || has_space(bytes) { Ok(()) } else { Err(Error::NoSpace { bytes }) }
+    }
+
     /// Returns the keyspace, and creates it if there are changes to store. The caller must hold `flusher`.
     fn keyspace_for_flush(&self) -> Result<Option<Keyspace>, Error> {
         let layers = self.layers.read();
@@ -194,6 +211,7 @@ impl PartitionStore {
     /// Moves the active buffer into the keyspace, and returns the keyspace. Reads and writes continue meanwhile.
     fn flush(&self, flusher: &mut BufferFlusher) -> Result<Option<Keyspace>, Error> {
         self.check_alive("sync")?;
+        self.check_space()?;
         let Some(keyspace) = self.keyspace_for_flush()? else { return Ok(None) };
         let mut layers = self.layers.write();
         layers.indexes.remove_expired();
@@ -273,7 +291,14 @@ impl Store for PartitionStore {
             active.write(batch, |key| layers.exists_below(key));
             self.record_buffer_size(active.size());
         }
-        if self.fill_percent() >= FORCED_SYNC_PERCENT { self.sync() } else { Ok(()) }
+        if self.fill_percent() < FORCED_SYNC_PERCENT {
+            return Ok(());
+        }
+        match self.sync() {
+            // The batch is written, and the caller learns from `sync_need` that it must wait.
+            Err(Error::NoSpace { .. }) => Ok(()),
+            synced => synced,
+        }
     }
 
     fn sync(&self) -> Result<(), Error> {

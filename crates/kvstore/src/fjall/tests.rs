@@ -2,13 +2,16 @@
 
 use super::{Config, FjallDatabase, PartitionStore};
 use crate::gaps::ScanSource;
-use crate::{Change, RESERVED_KEY, Read, Store, SyncNeed};
+use crate::{Change, Error, RESERVED_KEY, Read, Store, SyncNeed};
 use std::{
     fs,
     ops::Bound::{Excluded, Included, Unbounded},
     os::unix::fs::MetadataExt,
     path::Path,
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 use tempfile::TempDir;
@@ -333,4 +336,30 @@ fn a_sync_fails_if_the_keyspace_cannot_be_created() {
     store.sync().expect_err("the database has vanished");
     store.write(vec![large_insert(2)]).expect_err("the write could never be synced");
     assert_eq!(keys(&*store), [1]);
+}
+
+#[test]
+fn a_sync_is_not_begun_without_space_and_succeeds_later() {
+    let directory = TempDir::new().unwrap();
+    let database = FjallDatabase::open(directory.path(), CONFIG).unwrap();
+    let has_space = Arc::new(AtomicBool::new(false));
+    let flag = has_space.clone();
+    database.set_space_check(Box::new(move |_| flag.load(Ordering::SeqCst)));
+    let store = database.partition("partition").unwrap();
+    store.sync().expect("nothing is to be written");
+
+    // Enough for a write to sync by itself.
+    for key in 1..=200 {
+        store.write(vec![large_insert(key)]).unwrap();
+    }
+    assert!(matches!(store.sync(), Err(Error::NoSpace { bytes }) if bytes >= 200 << 14));
+    assert_eq!((store.sync_need(), store.size()), (SyncNeed::Overdue, 0));
+    assert_eq!(keys(&*store).len(), 200);
+
+    has_space.store(true, Ordering::SeqCst);
+    store.sync().unwrap();
+    assert_eq!(store.sync_need(), SyncNeed::None);
+    has_space.store(false, Ordering::SeqCst);
+    drop((store, database));
+    assert_eq!(keys(&*open(&directory)).len(), 200);
 }

@@ -340,8 +340,12 @@ impl Partition {
 
     /// The error for a request that has reached its [`DEADLINE`]: an overload if the replicas respond, else an outage.
     fn timeout_error(&self, kind: ErrorKind) -> RequestError {
-        let is_overloaded = self.has_quorum_within(MAX_LEADER_SILENCE) && !self.is_stalled();
-        let cause = if is_overloaded {
+        let full_disk = self.inner.space.waiting_write();
+        let is_overloaded =
+            full_disk.is_none() && self.has_quorum_within(MAX_LEADER_SILENCE) && !self.is_stalled();
+        let cause = if let Some(full_disk) = &full_disk {
+            full_disk.as_str()
+        } else if is_overloaded {
             "the request waited too long for disks or processors"
         } else {
             "a quorum of its replicas did not respond in time"

@@ -82,9 +82,12 @@ impl Node {
         let admission = Arc::new(
             admission.map_err(|why| Error::Identity { path: config.data_dir.clone(), why })?,
         );
-        let space = Arc::new(SpaceMonitor::new(identity.id, &config, wal.clone(), ballast));
+        let space = Arc::new(SpaceMonitor::new(identity.id, &config, wal.clone(), ballast.clone()));
         let copies = Arc::new(CopyGate::new(wal.clone()));
         let stores = open_stores(&seams, &config)?;
+        if let Some(ballast) = ballast {
+            stores.set_space_check(Box::new(move |bytes| ballast.make_space_for_sync(bytes)));
+        }
         let peers = Arc::new(PeerConnections::new(seams.connector.clone(), keys.daemon.clone()));
 
         let opener = ReplicaOpener {

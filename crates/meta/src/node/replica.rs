@@ -99,6 +99,7 @@ impl ReplicaOpener<'_> {
         )
         .map_err(io)?;
         state_machine.large_bytes = self.config.large_partition_bytes;
+        state_machine.waiting_syncs = Arc::downgrade(&self.space.waiting_syncs);
         state_machine.catch_up_to_snapshot().await.map_err(io)?;
         let failed = |why: String| Error::Partition { partition: id, why };
         let opening = Raft::new(

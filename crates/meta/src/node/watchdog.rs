@@ -44,7 +44,10 @@ impl Node {
         let loads = &self.admission.loads;
         // If other nodes can lead, the wait for this disk is compared with theirs: under load, all disks are slow.
         let peak_of_peers = others_can_lead.then(|| loads.peak_sync_of_peers());
-        let has_changed = hang.check(self.wal.current_operation(), peak_of_peers);
+        // A wait for space is reported as such. It counts as a hang only to let another node lead.
+        let write =
+            self.wal.current_operation().filter(|_| others_can_lead || !self.wal.waits_for_space());
+        let has_changed = hang.check(write, peak_of_peers);
         if has_changed {
             let dir = self.config.data_dir.display();
             if hang.is_hung() {

@@ -224,7 +224,8 @@ impl AdmissionState {
 
     /// Rejects commands while the log disk hangs and no other node can accept them.
     pub fn check_log(&self) -> Result<(), model::Error> {
-        if !self.hang.is_stuck() {
+        // The check of the free space has the remedy for a log that waits for space.
+        if !self.hang.is_stuck() || self.wal.waits_for_space() {
             return Ok(());
         }
         Err(model::Error::unavailable(format!(

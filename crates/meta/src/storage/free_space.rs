@@ -4,6 +4,7 @@
 //! and their compaction output, and snapshots. Commands that grow the metadata are rejected once free bytes or
 //! inodes fall below it. Deletes are still accepted, because they free space, but stop before the disk is
 //! completely full: a failed write to the log or a state store is fatal, whereas a full node still serves reads.
+//! While the log or a state store waits for space, no command is accepted.
 //!
 //! The *ballast* is a set of files that the node deletes to gain space when other programs have filled the disk.
 
@@ -18,7 +19,10 @@ use parking_lot::Mutex;
 use std::{
     fmt,
     path::PathBuf,
-    sync::atomic::{AtomicBool, AtomicU64, Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU64, Ordering},
+    },
     time::Duration,
 };
 use tokio::time::{Instant, timeout};
@@ -60,6 +64,7 @@ pub enum SpaceShortage {
     Bytes,
     Inodes,
     Quota,
+    WaitingWrite,
 }
 
 impl fmt::Display for SpaceShortage {
@@ -68,6 +73,7 @@ impl fmt::Display for SpaceShortage {
             Self::Bytes => "its free space has reached the reserve",
             Self::Inodes => "its free inodes have reached the reserve",
             Self::Quota => "a quota of its file system is exhausted",
+            Self::WaitingWrite => "a write of the metadata waits for space",
         })
     }
 }
@@ -99,6 +105,8 @@ pub struct SpaceMonitor {
     last_rejection: Mutex<Option<Instant>>,
     /// When a measurement last found [`FILLING_BYTES`] less free space than the one before.
     last_drop: Mutex<Option<Instant>>,
+    /// Counts the state stores that wait for space to sync: each holds a clone.
+    pub waiting_syncs: Arc<()>,
     /// The size of the log above which it takes no inline data.
     pub max_log_bytes: AtomicU64,
     /// Whether the node holds space that it frees by itself when the store is full.
@@ -121,6 +129,7 @@ impl SpaceMonitor {
             measuring: tokio::sync::Mutex::default(),
             last_rejection: Mutex::default(),
             last_drop: Mutex::default(),
+            waiting_syncs: Arc::default(),
             max_log_bytes: AtomicU64::new(u64::MAX),
             has_space_to_free: AtomicBool::new(false),
         }
@@ -137,8 +146,22 @@ impl SpaceMonitor {
 
     /// Whether the last measurement allows no command at all.
     pub fn is_exhausted(&self) -> bool {
-        self.last_measurement()
-            .is_some_and(|measurement| measurement.usable < min_free_bytes(self.reserve_bytes))
+        self.last_measurement().is_some_and(|measurement| self.lacks_room(measurement, 0))
+    }
+
+    /// Whether no command can be accepted once `bytes` more are on the disk.
+    fn lacks_room(&self, measurement: SpaceMeasurement, bytes: u64) -> bool {
+        measurement.usable < min_free_bytes(self.reserve_bytes) + bytes || self.has_waiting_write()
+    }
+
+    /// Whether the log or a state store waits for space.
+    fn has_waiting_write(&self) -> bool {
+        self.wal.waits_for_space() || Arc::strong_count(&self.waiting_syncs) > 1
+    }
+
+    /// The cause and the remedy, while the log or a state store waits for space.
+    pub fn waiting_write(&self) -> Option<String> {
+        self.has_waiting_write().then(|| self.full_error(SpaceShortage::WaitingWrite).message)
     }
 
     /// Whether the disk is nearly full and still losing space, so that the free space may be gone in a moment.
@@ -158,7 +181,10 @@ impl SpaceMonitor {
 
     /// Creates or deletes the ballast as the disk requires. `is_busy` means that the node has changes to write.
     pub async fn maintain_ballast(&self, is_busy: bool) {
-        if let Some(ballast) = &self.ballast {
+        // A write that waits has deleted the ballast, and needs any space that returns.
+        if let Some(ballast) = &self.ballast
+            && !self.has_waiting_write()
+        {
             // A timeout is ignored here: a hung disk is detected when the log is written.
             let _timed_out = timeout(MEASURE_TIMEOUT, ballast.maintain(is_busy)).await;
         }
@@ -227,10 +253,13 @@ impl SpaceMonitor {
             Some(SpaceShortage::Bytes)
         } else if inodes < needed(SpaceShortage::Inodes, RESERVE_INODES) {
             Some(SpaceShortage::Inodes)
+        } else if self.has_waiting_write() {
+            Some(SpaceShortage::WaitingWrite)
         } else {
             is_over_quota.then_some(SpaceShortage::Quota)
         };
-        let usable = if inodes < MIN_FREE_INODES {
+        // While only a state store waits, snapshots may still fit, and free the log's space for it.
+        let usable = if inodes < MIN_FREE_INODES || self.wal.waits_for_space() {
             0
         } else if is_over_quota {
             // Under a quota, the node can count only on the space that deleting the ballast frees.
@@ -257,9 +286,7 @@ impl SpaceMonitor {
 
     /// As [`Self::check`], once `bytes` more are on the disk.
     pub async fn check_after(&self, bytes: u64) -> Result<(), Error> {
-        let is_short = |measurement: &SpaceMeasurement| {
-            measurement.usable < min_free_bytes(self.reserve_bytes) + bytes
-        };
+        let is_short = |measurement: &SpaceMeasurement| self.lacks_room(*measurement, bytes);
         let mut measurement = self.recent_measurement().await;
         if measurement.as_ref().is_some_and(is_short) && self.ballast.is_some() {
             // Deleting the ballast may free enough.
@@ -267,10 +294,7 @@ impl SpaceMonitor {
             measurement = timeout(MEASURE_TIMEOUT, self.measure()).await.ok().and_then(Result::ok);
         }
         let Some(measurement) = measurement.filter(is_short) else { return Ok(()) };
-        let how = format!(
-            "full: {NOT_EVEN_DELETES}, until other files are removed from the file system of"
-        );
-        Err(self.exhausted_error(&how, measurement.shortage.unwrap_or(SpaceShortage::Bytes)))
+        Err(self.full_error(measurement.shortage.unwrap_or(SpaceShortage::Bytes)))
     }
 
     /// Rejects a command that grows the metadata while less than the reserve is free.
@@ -284,6 +308,9 @@ impl SpaceMonitor {
             return Ok(());
         };
         self.note_rejection();
+        if self.has_waiting_write() {
+            return Err(self.full_error(why));
+        }
         Err(self.exhausted_error(
             "nearly full: the node accepts only deletes until space is freed in",
             why,
@@ -298,6 +325,13 @@ impl SpaceMonitor {
         }
         let ample = self.reserve_bytes.saturating_mul(2).saturating_add(bytes);
         self.recent_measurement().await.is_none_or(|measurement| measurement.usable >= ample)
+    }
+
+    fn full_error(&self, why: SpaceShortage) -> Error {
+        let how = format!(
+            "full: {NOT_EVEN_DELETES}, until other files are removed from the file system of"
+        );
+        self.exhausted_error(&how, why)
     }
 
     /// `how` says how full the disk is, and ends so that the directory's path can follow.

@@ -26,6 +26,10 @@ impl PartitionStores for FjallDatabase {
         FjallDatabase::partition(self, name)
     }
 
+    fn set_space_check(&self, check: kvstore::SpaceCheck) {
+        FjallDatabase::set_space_check(self, check);
+    }
+
     fn replace_journal(&self) -> Result<(), kvstore::Error> {
         FjallDatabase::replace_journal(self)
     }

@@ -17,11 +17,16 @@ use std::{
 pub(super) struct FreeSpaceControl {
     bytes: Arc<AtomicU64>,
     is_over_quota: Arc<AtomicBool>,
+    fails_writes: Arc<AtomicBool>,
 }
 
 impl Default for FreeSpaceControl {
     fn default() -> Self {
-        Self { bytes: Arc::new(u64::MAX.into()), is_over_quota: Arc::default() }
+        Self {
+            bytes: Arc::new(u64::MAX.into()),
+            is_over_quota: Arc::default(),
+            fails_writes: Arc::default(),
+        }
     }
 }
 
@@ -33,6 +38,11 @@ impl FreeSpaceControl {
     /// Makes every allocation fail, regardless of free space.
     pub(super) fn set_over_quota(&self, is_over: bool) {
         self.is_over_quota.store(is_over, Ordering::SeqCst);
+    }
+
+    /// Makes every write fail for lack of space, as a btrfs can while it still reports free bytes.
+    pub(super) fn set_fails_writes(&self, fails: bool) {
+        self.fails_writes.store(fails, Ordering::SeqCst);
     }
 }
 
@@ -133,6 +143,9 @@ impl Disk for NodeDisk {
     fn lock(&self, path: &Path) -> io::Result<Box<dyn Send + Sync>> {
         OsDisk.lock(path)
     }
+    fn copies_on_write(&self, _path: &Path) -> bool {
+        self.free.fails_writes.load(Ordering::SeqCst)
+    }
     fn blocks(&self) -> bool {
         true
     }
@@ -150,6 +163,9 @@ impl File for NodeFile {
     }
     fn write_all_at(&self, bufs: &[io::IoSlice<'_>], offset: u64) -> io::Result<()> {
         self.gate.pass();
+        if self.free.fails_writes.load(Ordering::SeqCst) {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
         self.file.write_all_at(bufs, offset)
     }
     fn sync_data(&self) -> io::Result<()> {

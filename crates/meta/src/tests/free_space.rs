@@ -3,8 +3,8 @@
 use super::{
     disk::{FreeSpaceControl, NodeDisk, WriteGate},
     harness::{
-        NodeCluster, RunningNode, allow_elections, close_all, create_accounts, data_partition,
-        leader, pinned_leader, read_view, take_snapshot, wait_for, within,
+        NodeCluster, RunningNode, account_count, allow_elections, close_all, create_accounts,
+        data_partition, leader, pinned_leader, read_view, take_snapshot, wait_for, within,
     },
 };
 use crate::{
@@ -15,7 +15,10 @@ use crate::{
 };
 use model::{ErrorKind, VolumeId};
 use proto::v1;
-use std::sync::Arc;
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
 
 const MIB: u64 = 1 << 20;
 
@@ -233,5 +236,131 @@ async fn a_sparse_ballast_is_replaced_by_bytes_that_cannot_be_compressed() {
     let blocks = std::collections::BTreeSet::from_iter(bytes.chunks(512));
     assert_eq!(blocks.len(), bytes.len() / 512, "some blocks are equal");
     drop((space, node));
+    close_all(nodes).await;
+}
+
+/// Lets a node's log wait for space, as it does on a btrfs whose ballast is used up.
+async fn let_log_wait_for_space(node: &Node) {
+    let config = Config { keeps_ballast: true, ..node.config.clone() };
+    let free = FreeSpaceControl::default();
+    free.set_fails_writes(true);
+    let disk = Arc::new(NodeDisk { free, gate: WriteGate::default() });
+    let ballast = Ballast::open(&config, disk).await;
+    drop(SpaceMonitor::new(node.id(), &config, node.wal.clone(), ballast));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_snapshot_that_finds_the_disk_full_is_dropped_and_taken_later() {
+    for is_incremental in [false, true] {
+        let cluster = NodeCluster { is_incremental, ..NodeCluster::new(1) };
+        let nodes = cluster.start().await;
+        let node = leader(&nodes).await;
+        let_log_wait_for_space(&node).await;
+        let partition = data_partition(&node);
+        create_accounts(&node, 0..20).await;
+
+        cluster.free.set_fails_writes(true);
+        let mut dropped = partition.snapshots().watch_dropped();
+        partition.raft().trigger().snapshot().await.unwrap();
+        within("the snapshot is dropped", dropped.changed()).await.unwrap();
+        let files = std::fs::read_dir(cluster.path(0).join("snapshots/p1")).unwrap().count();
+        cluster.free.set_fails_writes(false);
+        assert_eq!(files, 0);
+
+        wait_for("the log is written", || !node.wal.waits_for_space()).await;
+        node.space.measure().await.unwrap();
+        create_accounts(&node, 20..30).await;
+        assert_eq!(partition.metrics().snapshot, None);
+        take_snapshot(&node).await;
+        drop((partition, node));
+        close_all(nodes).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_log_that_waits_for_space_refuses_changes_and_recovers() {
+    let cluster = NodeCluster::new(1);
+    let nodes = cluster.start().await;
+    let node = leader(&nodes).await;
+    let_log_wait_for_space(&node).await;
+    create_accounts(&node, 0..1).await;
+
+    cluster.free.set_fails_writes(true);
+    let observe = async {
+        wait_for("the log waits", || node.wal.waits_for_space()).await;
+        node.space.measure().await.unwrap();
+        for _ in 0..40 {
+            node.check_log_disk();
+        }
+        let refusals = [node.space.check().await, node.space.check_growth().await];
+        let observed = (refusals, node.status().unwrap(), node.ready());
+        drop(read_view(&node).await);
+        cluster.free.set_fails_writes(false);
+        observed
+    };
+    let ((), (refusals, status, ready)) = tokio::join!(create_accounts(&node, 1..2), observe);
+    for refusal in refusals {
+        let error = refusal.unwrap_err();
+        assert_eq!(error.kind, ErrorKind::Exhausted);
+        assert!(error.message.contains("until other files are removed"), "{error}");
+    }
+    assert!(status.trouble.unwrap().contains("waits for space"));
+    assert!(status.disk.is_some_and(|disk| disk.low && !disk.hangs));
+    assert_eq!(ready, Ok(()));
+
+    node.space.measure().await.unwrap();
+    create_accounts(&node, 2..3).await;
+    assert_eq!((account_count(&node), node.status().unwrap().trouble), (3, None));
+    drop(node);
+    close_all(nodes).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sync_gets_the_space_of_the_ballast_or_is_put_off() {
+    let cluster = NodeCluster::new(1);
+    let nodes = cluster.start().await;
+    let node = leader(&nodes).await;
+    let config = Config { keeps_ballast: true, ..node.config.clone() };
+    let first_file = config.data_dir.join(Ballast::DIR).join("0");
+    std::fs::create_dir(config.data_dir.join(Ballast::DIR)).unwrap();
+    let free = FreeSpaceControl::default();
+    free.set(1 << 40);
+    let disk = Arc::new(NodeDisk { free: free.clone(), gate: WriteGate::default() });
+    let ballast = Ballast::open(&config, disk).await.unwrap();
+    for (free_bytes, is_over_quota, fits) in
+        [(1 << 40, false, true), (2 * MIB, false, false), (1 << 40, true, false)]
+    {
+        std::fs::write(&first_file, "ballast").unwrap();
+        free.set(free_bytes);
+        free.set_over_quota(is_over_quota);
+        assert_eq!((ballast.make_space_for_sync(MIB), first_file.exists()), (fits, fits));
+    }
+    drop(node);
+    close_all(nodes).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_buffer_that_cannot_be_synced_refuses_changes_until_there_is_space() {
+    let cluster = NodeCluster::new(1);
+    let nodes = cluster.start().await;
+    let node = leader(&nodes).await;
+    let has_space = Arc::new(AtomicBool::new(false));
+    let flag = has_space.clone();
+    node.stores.set_space_check(Box::new(move |_| flag.load(Ordering::SeqCst)));
+    // Just over the buffer's share, under a key that the state machine ignores.
+    let filler = (vec![0, 200], Some(vec![0; 9 << 20]));
+    data_partition(&node).store().write(vec![filler]).unwrap();
+    create_accounts(&node, 0..1).await;
+    wait_for("the sync waits", || node.space.waiting_write().is_some()).await;
+    node.space.measure().await.unwrap();
+    assert_eq!(node.space.check().await.unwrap_err().kind, ErrorKind::Exhausted);
+    drop(read_view(&node).await);
+    assert!(node.space.measure().await.unwrap().usable > 0, "snapshots may free the log");
+
+    has_space.store(true, Ordering::SeqCst);
+    wait_for("the sync ends", || node.space.waiting_write().is_none()).await;
+    node.space.measure().await.unwrap();
+    create_accounts(&node, 1..2).await;
+    drop(node);
     close_all(nodes).await;
 }

@@ -327,6 +327,7 @@ async fn replace_snapshots(node: &Node, partition: &Partition, index: u64) -> io
         let snapshots = partition.snapshots().clone();
         disk::offload(&*node.seams.disk, move || snapshots.purge_limit()).await
     };
+    let mut dropped = partition.snapshots().watch_dropped();
     let replace = async {
         // Openraft ignores the request while it is writing an older snapshot.
         while let before = partition.metrics().snapshot
@@ -360,7 +361,11 @@ async fn replace_snapshots(node: &Node, partition: &Partition, index: u64) -> io
         take_snapshot(node, partition).await;
         Err(io::Error::other("a snapshot has to be written again"))
     };
-    timeout(SNAPSHOT_DEADLINE, replace).await?
+    tokio::select! {
+        biased;
+        replaced = timeout(SNAPSHOT_DEADLINE, replace) => replaced?,
+        _ = dropped.changed() => Err(no_space()),
+    }
 }
 
 #[cfg(test)]

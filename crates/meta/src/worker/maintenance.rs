@@ -109,8 +109,14 @@ async fn sync_store(node: &Node, partition: &Partition) {
     let store = partition.store().clone();
     // Not fatal: the log has everything, and the next start detects a store that is behind.
     let synced = disk::offload(&*node.seams.disk, move || store.sync()).await;
-    if let Err(error) = synced {
-        tracing::error!(partition = %partition.id(), %error, "cannot sync a state store");
+    match synced {
+        Ok(()) => {}
+        Err(error @ kvstore::Error::NoSpace { .. }) => {
+            tracing::info!(partition = %partition.id(), %error, "a sync is put off");
+        }
+        Err(error) => {
+            tracing::error!(partition = %partition.id(), %error, "cannot sync a state store");
+        }
     }
 }
 
@@ -136,7 +142,7 @@ pub(crate) async fn snapshot_and_purge(node: &Node, partition: &Partition) {
 /// Triggers a snapshot if the disk has space for it. Returns whether it did.
 pub(super) async fn take_snapshot(node: &Node, partition: &Partition) -> bool {
     let id = partition.id();
-    // A snapshot that does not fit would stop the replica, and would do so again after every restart.
+    // A snapshot that does not fit would take the last space from the log and the state stores.
     let space = node.space.measure().await.ok().map(|space| space.usable);
     let needed = space_for_snapshot(node, partition);
     if space.is_some_and(|free| free < needed) {

@@ -72,7 +72,11 @@ impl Node {
             disk,
             left_out: self.registry.unserved(),
             highest_level: level::HIGHEST,
-            trouble: self.unavailable_reason().or_else(|| self.stall()).or_else(listing_stall),
+            trouble: self
+                .unavailable_reason()
+                .or_else(|| self.space.waiting_write())
+                .or_else(|| self.stall())
+                .or_else(listing_stall),
             recovering: self.directory().recovery().is_some(),
         })
     }

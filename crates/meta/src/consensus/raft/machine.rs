@@ -35,7 +35,8 @@ use std::{
     io,
     ops::Bound::Unbounded,
     path::Path,
-    sync::{Arc, atomic::Ordering},
+    sync::{Arc, Weak, atomic::Ordering},
+    time::Duration,
 };
 use tokio::{sync::watch, task::JoinHandle, time::Instant};
 
@@ -46,6 +47,9 @@ const MEMBERSHIP_KEY: &[u8] = &[0, 2];
 
 /// One in this many entries is timed. A prime, so that the sample does not follow a regular load.
 const TIMED_ENTRIES: u64 = 17;
+
+/// The pause between attempts to begin a sync on a full disk.
+const FULL_DISK_PAUSE: Duration = Duration::from_millis(500);
 
 /// One partition's state machine.
 pub struct StateMachine {
@@ -61,6 +65,8 @@ pub struct StateMachine {
     applied_state: Arc<AppliedState>,
     /// The last sync that the store requested.
     syncing: Option<JoinHandle<()>>,
+    /// Held strongly while that sync waits for space, so that the node refuses changes.
+    pub waiting_syncs: Weak<()>,
     /// The size of the store from which on snapshots are incremental.
     pub large_bytes: u64,
     /// Set while snapshots are incremental.
@@ -94,6 +100,7 @@ impl StateMachine {
             applied_watch,
             applied_state,
             syncing: None,
+            waiting_syncs: Weak::new(),
             large_bytes: u64::MAX,
             changed_keys: None,
         };
@@ -342,8 +349,8 @@ impl StateMachine {
         Ok(())
     }
 
-    /// Syncs the store in the background, if it needs that. Waits if the disk does not keep up, because a write would
-    /// otherwise block this thread.
+    /// Syncs the store in the background, if it needs that. Waits if the disk is full or does not keep up, because the
+    /// store's buffer would otherwise grow, or a write block this thread.
     async fn sync_if_needed(&mut self) {
         let is_overdue = self.store.sync_need() == SyncNeed::Overdue;
         if let Some(syncing) = self.syncing.take_if(|task| is_overdue || task.is_finished()) {
@@ -354,10 +361,25 @@ impl StateMachine {
         }
         let partition = self.partition;
         let disk = self.disk.clone();
-        let store = self.store.clone();
+        // A wait for space must not keep the store open.
+        let store = Arc::downgrade(&self.store);
+        let waiting_syncs = self.waiting_syncs.clone();
         self.syncing = Some(tokio::spawn(async move {
-            if let Err(error) = disk::offload(&*disk, move || store.sync()).await {
-                tracing::error!(%partition, %error, "cannot sync a state store");
+            let mut waiting = None;
+            while let Some(store) = store.upgrade() {
+                match disk::offload(&*disk, move || store.sync()).await {
+                    Ok(()) => break,
+                    Err(error @ kvstore::Error::NoSpace { .. }) => {
+                        if waiting.replace(waiting_syncs.upgrade()).is_none() {
+                            tracing::error!(%partition, %error, "the metadata disk is full, so no changes are accepted: delete other files on that file system");
+                        }
+                        tokio::time::sleep(FULL_DISK_PAUSE).await;
+                    }
+                    Err(error) => {
+                        tracing::error!(%partition, %error, "cannot sync a state store");
+                        break;
+                    }
+                }
             }
         }));
     }
@@ -475,6 +497,10 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         Ok(())
     }
 
+    async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<SnapshotWriter> {
+        Some(SnapshotWriter { may_be_dropped: !force, ..self.get_snapshot_builder().await })
+    }
+
     async fn get_snapshot_builder(&mut self) -> SnapshotWriter {
         let last_log_id = self.applied;
         let level = self.applied_state.level();
@@ -495,6 +521,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             snapshots: self.snapshots.clone(),
             source: Mutex::new(Some(source)),
             meta: Meta { last_log_id, last_membership: self.membership.clone() },
+            may_be_dropped: false,
         }
     }
 
@@ -552,6 +579,8 @@ pub struct SnapshotWriter {
     /// Locked only because openraft requires `Sync`.
     source: Mutex<Option<SnapshotSource>>,
     meta: Meta,
+    /// Whether Raft can do without this snapshot if the disk is full.
+    may_be_dropped: bool,
 }
 
 impl RaftSnapshotBuilder<TypeConfig> for SnapshotWriter {
@@ -567,7 +596,13 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotWriter {
             SnapshotSource::Full(format, pairs) => snapshots.write(format, &meta, pairs),
             SnapshotSource::Incremental(source) => snapshots.write_incremental(&meta, source),
         };
-        let file = disk::offload(&*self.disk, write).await?;
-        Ok(Snapshot { meta: self.meta.clone(), snapshot: file })
+        match disk::offload(&*self.disk, write).await {
+            // Openraft stops the replica after an error, but ignores a snapshot that is no newer than its last one.
+            Err(error) if self.may_be_dropped && disk::is_full(&error) => Ok(Snapshot {
+                meta: Meta::default(),
+                snapshot: self.snapshots.note_dropped(&error),
+            }),
+            written => Ok(Snapshot { meta: self.meta.clone(), snapshot: written? }),
+        }
     }
 }

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use disk::{Disk, File, OpenMode};
 use format::{EachChange, damaged};
 use incremental::base_number;
-use kvstore::{Change, Pairs, Store};
+use kvstore::{Change, Pairs, Store, SyncNeed};
 use parking_lot::Mutex;
 use std::{
     io::{self, IoSlice},
@@ -21,8 +21,10 @@ use std::{
         atomic::{AtomicU64, Ordering},
     },
 };
+use tokio::sync::watch;
 use verification::Verifications;
 
+mod dropped;
 mod format;
 mod incremental;
 #[cfg(test)]
@@ -158,6 +160,8 @@ pub struct SnapshotDir {
     write_lock: Arc<Mutex<()>>,
     /// Held while a snapshot is renamed and older ones are deleted.
     rename_lock: Arc<Mutex<()>>,
+    /// Changes when a snapshot is dropped for lack of space.
+    dropped: watch::Sender<()>,
     verified: Arc<Mutex<Verifications>>,
 }
 
@@ -183,6 +187,7 @@ impl SnapshotDir {
             temporaries: Arc::default(),
             write_lock: Arc::default(),
             rename_lock: Arc::default(),
+            dropped: watch::Sender::new(()),
             verified: Arc::default(),
         })
     }
@@ -357,16 +362,21 @@ impl SnapshotDir {
         let _guard = self.rename_lock.lock();
         self.disk.rename(&file.path, &path)?;
         self.verified.lock().intact.insert(path.clone(), meta.clone());
-        self.disk.sync_dir(&self.dir)?;
+        self.sync()?;
         let retained: Vec<_> = self.names()?.into_iter().rev().take(RETAINED).collect();
         for old in self.all_names()?.filter(|name| !retained.contains(name)) {
             let old = self.dir.join(old);
             self.verified.lock().intact.remove(&old);
             self.disk.remove_file(&old)?;
         }
-        self.disk.sync_dir(&self.dir)?;
+        self.sync()?;
         // The temporary name is never reused, so there is nothing to remove.
         Ok(SnapshotFile { path, _temporary: None, ..file })
+    }
+
+    /// Syncs the directory. A failure never counts as a full disk, because the next snapshot would repeat the sync.
+    fn sync(&self) -> io::Result<()> {
+        self.disk.sync_dir(&self.dir).map_err(io::Error::other)
     }
 }
 
@@ -409,6 +419,9 @@ pub fn fill_store(
         if bytes >= RESTORE_BATCH_BYTES {
             bytes = 0;
             store.write(std::mem::take(&mut batch)).map_err(io::Error::other)?;
+            if store.sync_need() == SyncNeed::Overdue {
+                store.sync().map_err(io::Error::other)?;
+            }
             if let Some(pause) = store.take_pause() {
                 std::thread::sleep(pause);
             }

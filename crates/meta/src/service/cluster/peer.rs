@@ -421,6 +421,8 @@ impl v1::peer_server::Peer for Services {
         }
         // The file must be complete, verified and durable before openraft sees it. Openraft
         // stops the replica if the snapshot cannot be installed.
+        let growth = offset.saturating_sub(replica.store().size());
+        self.node.space.check_after(growth).await.map_err(error_status)?;
         let retained = file.verify_and_retain(snapshots, &meta).await.map_err(failed)?;
         let snapshot = Snapshot { meta, snapshot: retained };
         let installed = replica.raft().install_full_snapshot(vote, snapshot).await;

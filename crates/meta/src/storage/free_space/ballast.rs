@@ -39,6 +39,8 @@ pub struct Ballast {
     is_over_quota: Arc<AtomicBool>,
     /// Held while the files are changed.
     lock: Arc<tokio::sync::Mutex<()>>,
+    /// Held while space is sought for a sync.
+    sync_lock: Arc<parking_lot::Mutex<()>>,
 }
 
 impl Ballast {
@@ -62,6 +64,7 @@ impl Ballast {
             reserve_bytes: config.reserve_bytes,
             is_over_quota: Arc::default(),
             lock: Arc::default(),
+            sync_lock: Arc::default(),
         };
         let check = |opened: &Self| {
             if !opened.disk.exists(&opened.dir)? {
@@ -159,9 +162,7 @@ impl Ballast {
     /// that copies on write needs new blocks even within an allocated segment, so there the log waits for space.
     pub(super) fn make_space_for_log(&self, failures: u64) -> bool {
         if failures == 1 {
-            if let Err(error) = self.release() {
-                tracing::warn!(%error, path = %self.dir.display(), "cannot delete the ballast files");
-            }
+            self.release_for_write();
             return true;
         }
         if !self.disk.copies_on_write(self.dir.parent().unwrap_or(&self.dir)) {
@@ -169,11 +170,37 @@ impl Ballast {
         }
         if failures == 2 {
             tracing::error!(
-                "the metadata disk is full, so all changes wait: delete other files on that file system"
+                "the metadata disk is full, so no changes are accepted: delete other files on that file system"
             );
         }
         std::thread::sleep(FULL_DISK_PAUSE);
         true
+    }
+
+    /// Whether a state store can write `bytes`. Deletes the ballast if that is needed, and blocks.
+    pub fn make_space_for_sync(&self, bytes: u64) -> bool {
+        let _one_probe = self.sync_lock.lock();
+        let fits = || {
+            // The log and the other stores write meanwhile.
+            let margin = min_free_bytes(self.reserve_bytes) / 2;
+            // A check that fails for another reason must not hold the sync back.
+            self.has_free(bytes + margin, MIN_FREE_INODES / 2).unwrap_or(true)
+                && can_allocate(&*self.disk, &self.dir.join("sync-probe"), bytes).unwrap_or(true)
+        };
+        if fits() {
+            return true;
+        }
+        if !self.disk.exists(&self.file(0)).unwrap_or(false) {
+            return false;
+        }
+        self.release_for_write();
+        fits()
+    }
+
+    fn release_for_write(&self) {
+        if let Err(error) = self.release() {
+            tracing::warn!(%error, path = %self.dir.display(), "cannot delete the ballast files");
+        }
     }
 
     fn release(&self) -> io::Result<()> {
@@ -188,7 +215,7 @@ impl Ballast {
         for entry in self.disk.read_dir(&self.dir)? {
             if !disk::is_foreign(&entry.name) && !entry.is_dir {
                 match self.disk.remove_file(&self.dir.join(entry.name)) {
-                    // The log's writer deletes the files too, and cannot wait for the lock.
+                    // The log and the state stores delete the files too, and cannot wait for the lock.
                     Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                     removed => removed?,
                 }

@@ -102,16 +102,27 @@ impl SnapshotDir {
         meta: &Meta,
         source: IncrementalSource,
     ) -> io::Result<SnapshotFile> {
-        let IncrementalSource { view, all, short_lived, changed_keys, store_bytes } = source;
         let _writing = self.write_lock.lock();
         self.remove_unused_bases()?;
+        let written = self.write_both_files(meta, source);
+        // A snapshot that has filled the disk must return the space of its unfinished base.
+        if written.as_ref().err().is_none_or(disk::is_full) {
+            self.remove_unused_bases()?;
+        }
+        written
+    }
+
+    fn write_both_files(&self, meta: &Meta, source: IncrementalSource) -> io::Result<SnapshotFile> {
+        let IncrementalSource { view, all, short_lived, changed_keys, store_bytes } = source;
         let usable_indexes = changed_keys.since..=meta.last_log_id.map_or(0, |id| id.index);
-        let extended = self.extend_older_base(view, usable_indexes, store_bytes);
-        let extended = extended.unwrap_or_else(|error| {
-            let dir = self.dir.display();
-            tracing::error!(%dir, %error, "cannot extend the older snapshot: writing a full one");
-            None
-        });
+        let extended = match self.extend_older_base(view, usable_indexes, store_bytes) {
+            Err(error) if !disk::is_full(&error) => {
+                let dir = self.dir.display();
+                tracing::error!(%dir, %error, "cannot extend the older snapshot: writing a full one");
+                None
+            }
+            extended => extended?,
+        };
         let base = match extended {
             Some(base) => {
                 // The full scan is not needed, and would keep the store from deleting replaced files.
@@ -127,9 +138,7 @@ impl SnapshotDir {
         super::sync_for_verification(&*target.file)?;
         verify_first_file(&*target.file)?;
         target.base = Some((base.file, base.info.bytes));
-        let retained = self.retain(target, meta, &format!("{}.snapshot", base.number))?;
-        self.remove_unused_bases()?;
-        Ok(retained)
+        self.retain(target, meta, &format!("{}.snapshot", base.number))
     }
 
     /// Appends the changes since the older snapshot to its base, and verifies them. Returns `None` if a new base is
@@ -150,7 +159,12 @@ impl SnapshotDir {
         // The new snapshot will count as intact, so a base that this process has not verified yet is verified whole.
         let known_intact =
             if self.is_base_verified(base.number) { base.info } else { BaseInfo::default() };
-        base.append(changes_after(&*view, index))?;
+        let retained_bytes = base.info.bytes;
+        if let Err(error) = base.append(changes_after(&*view, index)) {
+            // This only returns space: the next append overwrites any bytes that remain.
+            let _ = base.file.set_len(retained_bytes);
+            return Err(error);
+        }
         drop(view);
         base.verify(known_intact)?;
         Ok(Some(base))
@@ -176,7 +190,7 @@ impl SnapshotDir {
         let highest = entries.iter().filter_map(|entry| base_number(&entry.name)).max();
         let number = highest.unwrap_or(0) + 1;
         let file = self.disk.open(&self.base_path(number), OpenMode::CreateNew)?;
-        self.disk.sync_dir(&self.dir)?;
+        self.sync()?;
         let mut base = Base { number, file, info: BaseInfo::default() };
         let lasting = pairs.filter(|pair| match pair {
             Ok((key, _)) => is_in_base(key),
