@@ -2,12 +2,15 @@
 //!
 //! A tenant may hold as many units as remain free. So a single tenant gets half of a budget, a second tenant half of
 //! the rest, and busy tenants converge on equal shares. Nothing is reserved for idle tenants.
+//!
+//! Two busy tenants leave only a third free, which a large request may exceed. So the oldest request of a tenant that
+//! holds nothing has a *claim*: other tenants cannot keep it waiting with requests that they begin later.
 
 mod tenant;
 
 pub use tenant::{ACCOUNT_HEADER, AccountTag, Tenant, network};
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use std::{
     collections::{BTreeMap, VecDeque},
     fmt,
@@ -35,10 +38,35 @@ struct BudgetState {
     free: u64,
     held: BTreeMap<Share, u64>,
     waiting: BTreeMap<Tenant, VecDeque<Waiter>>,
+    claim: Option<Claim>,
+    /// Advances with each new waiter and each new claim.
+    step: u64,
+}
+
+/// The claim of a tenant's first waiting request.
+#[derive(Clone, Copy)]
+struct Claim {
+    tenant: Tenant,
+    amount: u64,
+    /// The step at which the request began to wait, which identifies it.
+    queued_at: u64,
+    made_at: u64,
+    /// The units that would be free without the permits that were granted since the claim was made.
+    free_without_later: u64,
+}
+
+impl Claim {
+    /// The units that `tenant` must leave free. None while older permits keep the request waiting anyway, because
+    /// they may belong to paused transfers.
+    fn units_kept_from(self, tenant: Tenant) -> u64 {
+        let is_due = self.free_without_later >= self.amount;
+        if is_due && tenant != self.tenant { self.amount } else { 0 }
+    }
 }
 
 struct Waiter {
     amount: u64,
+    queued_at: u64,
     /// The units that later requests have acquired while this one was first in its queue.
     overtaken_by: u64,
     grant: oneshot::Sender<Permit>,
@@ -49,12 +77,29 @@ pub struct Permit {
     budget: Budget,
     tenant: Tenant,
     amount: u64,
+    /// The budget's step when the units were acquired.
+    granted_at: u64,
+}
+
+/// Admits other requests when a wait ends or is cancelled: its place in the queue, or its claim, may have held them up.
+struct WaitGuard<'a>(&'a Budget);
+
+impl Drop for WaitGuard<'_> {
+    fn drop(&mut self) {
+        self.0.admit_waiting(self.0.state.lock());
+    }
 }
 
 impl Budget {
     /// Creates a budget of `capacity` free units.
     pub fn new(capacity: u64) -> Self {
-        let state = BudgetState { free: capacity, held: BTreeMap::new(), waiting: BTreeMap::new() };
+        let state = BudgetState {
+            free: capacity,
+            held: BTreeMap::new(),
+            waiting: BTreeMap::new(),
+            claim: None,
+            step: 0,
+        };
         Self { capacity, state: Arc::new(Mutex::new(state)) }
     }
 
@@ -71,8 +116,8 @@ impl Budget {
     /// Acquires `amount` units, if the tenant's share allows that now.
     pub fn try_acquire(&self, tenant: Tenant, amount: u64) -> Option<Permit> {
         let amount = self.bounded(amount);
-        let acquired = self.state.lock().acquire(tenant, amount);
-        acquired.then(|| Permit { budget: self.clone(), tenant, amount })
+        let mut state = self.state.lock();
+        state.acquire(tenant, amount).then(|| self.permit(tenant, amount, state.step))
     }
 
     /// Acquires `amount` units, waiting up to `timeout` for them. Each tenant's waiting requests are served in order.
@@ -81,8 +126,10 @@ impl Budget {
         let granted = {
             let mut state = self.state.lock();
             if state.acquire_ahead_of_queue(tenant, amount) {
-                return Some(Permit { budget: self.clone(), tenant, amount });
+                return Some(self.permit(tenant, amount, state.step));
             }
+            state.step += 1;
+            let queued_at = state.step;
             let queue = state.waiting.entry(tenant).or_default();
             if queue.len() >= MAX_WAITING {
                 queue.retain(|waiter| !waiter.grant.is_closed());
@@ -91,27 +138,29 @@ impl Budget {
                 return None;
             }
             let (grant, granted) = oneshot::channel();
-            queue.push_back(Waiter { amount, overtaken_by: 0, grant });
+            queue.push_back(Waiter { amount, queued_at, overtaken_by: 0, grant });
+            state.make_claim();
             granted
         };
+        let guard = WaitGuard(self);
         let permit = tokio::time::timeout(timeout, granted).await.ok().and_then(Result::ok);
-        if permit.is_none() {
-            // The requests behind this one may fit.
-            self.release(tenant, 0);
-        }
+        drop(guard);
         permit
     }
 
-    /// Releases units, and passes them on to waiting requests.
-    fn release(&self, tenant: Tenant, amount: u64) {
-        let admitted = {
-            let mut state = self.state.lock();
-            state.release(tenant, amount);
-            state.admit_waiting()
-        };
+    fn permit(&self, tenant: Tenant, amount: u64, granted_at: u64) -> Permit {
+        Permit { budget: self.clone(), tenant, amount, granted_at }
+    }
+
+    /// Passes the free units on to waiting requests.
+    fn admit_waiting(&self, mut state: MutexGuard<'_, BudgetState>) {
+        let admitted = state.admit_waiting();
+        let granted_at = state.step;
+        state.make_claim();
+        drop(state);
         // Send outside the lock: if a waiter has just been cancelled, its permit is dropped here.
         for (tenant, Waiter { amount, grant, .. }) in admitted {
-            let _ = grant.send(Permit { budget: self.clone(), tenant, amount });
+            let _ = grant.send(self.permit(tenant, amount, granted_at));
         }
     }
 
@@ -129,13 +178,14 @@ impl fmt::Debug for Budget {
 
 impl BudgetState {
     /// Acquires units if the tenant's own share and those of its groups all allow it. A share that holds nothing is
-    /// limited only by the free units.
+    /// limited only by the free units and the claim.
     fn acquire(&mut self, tenant: Tenant, amount: u64) -> bool {
         let Some(left) = self.free.checked_sub(amount) else { return false };
         let is_within_limit = |share: Share| {
             self.held.get(&share).is_none_or(|held| held + amount <= share.limit(left))
         };
-        if !tenant.shares().all(is_within_limit) {
+        let claimed = self.claim.map_or(0, |claim| claim.units_kept_from(tenant));
+        if left < claimed || !tenant.shares().all(is_within_limit) {
             return false;
         }
         self.free = left;
@@ -163,8 +213,34 @@ impl BudgetState {
         self.waiting.get_mut(&tenant)?.iter_mut().find(|waiter| !waiter.grant.is_closed())
     }
 
-    fn release(&mut self, tenant: Tenant, amount: u64) {
+    /// Unless there is a claim, gives one to the oldest request that only a lack of free units keeps waiting.
+    fn make_claim(&mut self) {
+        if self.claim.is_some() {
+            return;
+        }
+        let holds_nothing =
+            |tenant: Tenant| tenant.shares().all(|share| !self.held.contains_key(&share));
+        let firsts =
+            self.waiting.iter().filter_map(|(tenant, queue)| Some((*tenant, queue.front()?)));
+        let oldest = firsts
+            .filter(|(tenant, _)| holds_nothing(*tenant))
+            .min_by_key(|(_, first)| first.queued_at);
+        let Some((tenant, &Waiter { amount, queued_at, .. })) = oldest else { return };
+        self.step += 1;
+        self.claim = Some(Claim {
+            tenant,
+            amount,
+            queued_at,
+            made_at: self.step,
+            free_without_later: self.free,
+        });
+    }
+
+    fn release(&mut self, tenant: Tenant, amount: u64, granted_at: u64) {
         self.free += amount;
+        if let Some(claim) = self.claim.as_mut().filter(|claim| granted_at < claim.made_at) {
+            claim.free_without_later += amount;
+        }
         for share in tenant.shares() {
             match self.held.get_mut(&share) {
                 Some(held) if *held > amount => *held -= amount,
@@ -175,6 +251,13 @@ impl BudgetState {
 
     /// Acquires the units for all waiting requests that now fit.
     fn admit_waiting(&mut self) -> Vec<(Tenant, Waiter)> {
+        if let Some(claim) = self.claim
+            && self
+                .first_waiter(claim.tenant)
+                .is_none_or(|first| first.queued_at != claim.queued_at)
+        {
+            self.claim = None;
+        }
         let (mut admitted, mut waiting) = (Vec::new(), std::mem::take(&mut self.waiting));
         waiting.retain(|tenant, queue| {
             while let Some(waiter) = queue.pop_front() {
@@ -185,6 +268,7 @@ impl BudgetState {
                     queue.push_front(waiter);
                     return true;
                 }
+                self.claim.take_if(|claim| claim.queued_at == waiter.queued_at);
                 admitted.push((*tenant, waiter));
             }
             false
@@ -216,7 +300,9 @@ impl Permit {
         let excess = self.amount.saturating_sub(amount);
         if excess > 0 {
             self.amount -= excess;
-            self.budget.release(self.tenant, excess);
+            let mut state = self.budget.state.lock();
+            state.release(self.tenant, excess, self.granted_at);
+            self.budget.admit_waiting(state);
         }
     }
 }
@@ -289,6 +375,44 @@ mod tests {
         drop(running);
         assert!(large.await.is_some());
         assert!(last.await.is_some());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn two_busy_accounts_cannot_starve_a_large_request_of_a_third() {
+        let budget = Budget::new(64);
+        let begin = |name| Some((name, budget.try_acquire(account(name), 4)?));
+        let mut running: VecDeque<_> = ["a", "b"].repeat(5).into_iter().filter_map(begin).collect();
+        assert_eq!(budget.used(), 40);
+        let mut large = Box::pin(budget.acquire(account("c"), 32, WAIT));
+        for _ in 0..100 {
+            if let Some(permit) = (&mut large).now_or_never() {
+                assert!(permit.is_some());
+                return;
+            }
+            // Each request that ends is followed by another of its account.
+            let (name, permit) = running.pop_front().unwrap();
+            drop(permit);
+            running.extend(begin(name));
+        }
+        panic!("the large request still waits");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_claim_holds_nobody_up_behind_paused_transfers_or_once_it_is_cancelled() {
+        let budget = Budget::new(64);
+        let _paused = acquire_all(&budget, account("a"));
+        let paused = acquire_all(&budget, account("b"));
+        let mut large = Box::pin(budget.acquire(account("c"), 32, WAIT));
+        assert!((&mut large).now_or_never().is_none());
+        for _ in 0..100 {
+            assert!(budget.try_acquire(account("d"), 8).is_some());
+        }
+
+        let _later = budget.try_acquire(account("d"), 8).unwrap();
+        drop(paused);
+        assert!(budget.try_acquire(account("e"), 8).is_none(), "only a later permit is in the way");
+        drop(large);
+        assert!(budget.try_acquire(account("e"), 8).is_some());
     }
 
     #[test]
