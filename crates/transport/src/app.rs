@@ -172,7 +172,7 @@ impl App {
             .http1()
             .timer(TokioTimer::new())
             .header_read_timeout(HEADER_TIMEOUT)
-            .max_buf_size(BUFFER_BYTES)
+            .max_buf_size(listen::read_buffer_bytes(BUFFER_BYTES))
             .half_close(false);
         builder
             .http2()

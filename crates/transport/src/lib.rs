@@ -44,7 +44,9 @@ mod volume_queue;
 #[cfg(feature = "server")]
 pub use app::{
     App, Health, PeerAddress, PlaintextMarker, Warnings,
-    listen::{Listener, MAX_CONNECTIONS, accept, limit_connections, serve, serve_tcp},
+    listen::{
+        Listener, MAX_CONNECTIONS, accept, limit_connections, read_buffer_bytes, serve, serve_tcp,
+    },
 };
 pub use authenticator::{
     AdmittedCall, Bearer, Caller, Gate, OlderCallers, Seconds, SupervisedCall, UserSupervisor,

@@ -4,7 +4,7 @@ use super::{
     exporter,
     stop::{CLOSE_TIMEOUT, ShutdownSignals, StopSignal, deadline},
 };
-use crate::config::MetricsDetail;
+use crate::config::{MetricsDetail, usable_memory};
 use metrics_exporter_prometheus::PrometheusHandle;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::{future::Future, time::Duration};
@@ -94,7 +94,7 @@ impl DaemonProcess {
         // Connections may use three quarters of the descriptors. The rest is for files, and for connections to other
         // daemons.
         let descriptors = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-        transport::limit_connections(descriptors / 4 * 3);
+        transport::limit_connections(descriptors / 4 * 3, usable_memory());
         let signals = ShutdownSignals::new()?;
         deadline::allow_shutdown(stop.drain);
         let stopped = Box::pin(stop.wait());

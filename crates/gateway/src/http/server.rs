@@ -271,7 +271,7 @@ where
     let served = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(idle_timeout)
-        .max_buf_size(BUFFER_BYTES)
+        .max_buf_size(transport::read_buffer_bytes(BUFFER_BYTES))
         .max_header_size(MAX_HEADER_BYTES)
         .max_headers(MAX_HEADERS)
         .title_case_headers(settings.title_case)

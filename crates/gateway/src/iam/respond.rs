@@ -22,12 +22,8 @@ use s3::{
     xml::XmlWriter,
 };
 
-/// The memory of a call: the largest identity in all its forms and a parsed policy, or a page of a listing.
-const CALL_BYTES: u64 = 2 << 20;
-
 /// Handles an authenticated call.
 pub async fn run(call: &mut QueryCall<'_>) -> Result<()> {
-    call.gateway.reserve(None, CALL_BYTES).await?;
     let mut request = IamRequest::parse(call.action, &mut call.parameters)?;
     let Some((user, account)) = call.caller.user().and_then(|user| Some((user, user.account()?)))
     else {

@@ -27,6 +27,12 @@ use s3::{
 };
 use transport::Body;
 
+/// The memory of a call: the largest identity in all its forms and a parsed policy, or a page of a listing.
+const CALL_BYTES: u64 = 2 << 20;
+
+/// The memory of a form and its decoded parameters, as a multiple of its length.
+const FORM_FACTOR: u64 = 4;
+
 /// The handler of STS, which is a higher layer.
 type StsHandler = for<'a, 'b> fn(&'a mut QueryCall<'b>) -> BoxFuture<'a, Result<()>>;
 
@@ -51,6 +57,7 @@ pub async fn handle(
     let run = async {
         Box::pin(admit(&mut call, service, &mut head, &form)).await?;
         is_admitted = true;
+        gateway.reserve(None, CALL_BYTES).await?;
         match service {
             Service::Iam => Box::pin(respond::run(&mut call)).await,
             Service::Sts => sts(&mut call).await,
@@ -98,8 +105,10 @@ async fn read_call<'a>(
     if !matches!(head.method, Method::GET | Method::POST) {
         return Err(Code::MethodNotAllowed.because("Call IAM and STS with POST or GET.").into());
     }
-    let form =
-        RequestPayload::new(body, gateway.config.idle_timeout).collect(MAX_FORM_BYTES).await?;
+    let mut payload = RequestPayload::new(body, gateway.config.idle_timeout);
+    let form_bytes = payload.length().unwrap_or(u64::MAX).min(MAX_FORM_BYTES as u64);
+    gateway.reserve(None, FORM_FACTOR * form_bytes).await?;
+    let form = payload.collect(MAX_FORM_BYTES).await?;
     let mut parameters = Parameters::parse(head.uri.query().unwrap_or_default(), &form)?;
     let (service, action) = Service::route(&mut parameters)?;
     let mut headers = HeaderMap::new();

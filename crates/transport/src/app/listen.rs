@@ -41,11 +41,45 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// logs and volumes need descriptors too.
 pub const MAX_CONNECTIONS: usize = 8192;
 
-static PROCESS_CONNECTIONS: OnceLock<Budget> = OnceLock::new();
+/// A process needs this much memory for each connection: four times what an idle one takes.
+const MEMORY_PER_CONNECTION: u64 = 160 << 10;
 
-/// Limits the total connections of all listeners of this process. Only the first call has an effect.
-pub fn limit_connections(limit: u64) {
-    PROCESS_CONNECTIONS.get_or_init(|| Budget::new(limit));
+/// A new connection's read buffer may grow to an equal part of the memory divided by this. Older connections keep their
+/// larger limits, so all buffers can take four times as much.
+const BUFFER_MEMORY_DIVISOR: u64 = 32;
+
+/// Holds the headers of any request that S3 allows.
+const MIN_BUFFER_BYTES: usize = 16 << 10;
+
+static PROCESS_LIMITS: OnceLock<ProcessLimits> = OnceLock::new();
+
+/// The limits that all listeners of a process share.
+struct ProcessLimits {
+    connections: Budget,
+    memory_bytes: u64,
+}
+
+impl ProcessLimits {
+    fn new(descriptors: u64, memory_bytes: u64) -> Self {
+        let connections = Budget::new(descriptors.min(memory_bytes / MEMORY_PER_CONNECTION));
+        Self { connections, memory_bytes }
+    }
+
+    fn buffer_bytes(&self, max_bytes: usize) -> usize {
+        let part = self.memory_bytes / BUFFER_MEMORY_DIVISOR / self.connections.used().max(1);
+        (part.min(max_bytes as u64) as usize).max(MIN_BUFFER_BYTES)
+    }
+}
+
+/// Limits the connections of all listeners of this process to `descriptors`, and their number and buffers to what a
+/// process with `memory_bytes` can afford. Only the first call has an effect.
+pub fn limit_connections(descriptors: u64, memory_bytes: u64) {
+    PROCESS_LIMITS.get_or_init(|| ProcessLimits::new(descriptors, memory_bytes));
+}
+
+/// The limit of a new connection's read buffer: `max_bytes`, or less if the process has many connections for its memory.
+pub fn read_buffer_bytes(max_bytes: usize) -> usize {
+    PROCESS_LIMITS.get().map_or(max_bytes, |limits| limits.buffer_bytes(max_bytes))
 }
 
 /// Serves `app` until `shutdown` is ready, like [`accept`], with at most [`MAX_CONNECTIONS`] concurrent connections.
@@ -97,7 +131,8 @@ pub async fn accept<L, F>(
             accepted = listener.accept() => match accepted {
                 Ok(io) => {
                     let peer = L::peer(&io).unwrap_or(IpAddr::from([0; 4]));
-                    let budgets = std::iter::once(&budget).chain(PROCESS_CONNECTIONS.get());
+                    let of_process = PROCESS_LIMITS.get().map(|limits| &limits.connections);
+                    let budgets = std::iter::once(&budget).chain(of_process);
                     let permits = budgets.map(|budget| budget.try_acquire(Tenant::address(peer), 1));
                     if let Some(permits) = permits.collect::<Option<Vec<_>>>() {
                         is_at_limit = false;
@@ -106,7 +141,8 @@ pub async fn accept<L, F>(
                     } else {
                         metrics::counter!("cairn_connections_refused_total").increment(1);
                         if !std::mem::replace(&mut is_at_limit, true) {
-                            tracing::warn!(limit, %peer, "too many connections: new ones are closed");
+                            let process_limit = of_process.map(Budget::capacity);
+                            tracing::warn!(limit, process_limit, %peer, "too many connections: new ones are closed");
                         }
                     }
                 }
@@ -157,6 +193,23 @@ mod tests {
         let read = stream.read(&mut response).await.unwrap_or(0);
         response.truncate(read);
         (response, stream)
+    }
+
+    #[test]
+    fn connections_and_their_buffers_stay_within_the_memory() {
+        for memory_bytes in [256 << 20, 1 << 30] {
+            let limits = ProcessLimits::new(u64::MAX, memory_bytes);
+            let mut permits = Vec::new();
+            let mut buffers = Vec::new();
+            let tenant = |number: usize| Tenant::address((number as u32).to_be_bytes().into());
+            while let Some(permit) = limits.connections.try_acquire(tenant(permits.len()), 1) {
+                permits.push(permit);
+                buffers.push(limits.buffer_bytes(256 << 10) as u64);
+            }
+            assert!(buffers.len() > 1600 && buffers[31] == 256 << 10);
+            let total: u64 = buffers.iter().map(|bytes| bytes + (32 << 10)).sum();
+            assert!(total < memory_bytes / 5 * 2, "{total} bytes");
+        }
     }
 
     #[tokio::test]
