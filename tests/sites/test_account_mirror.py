@@ -286,7 +286,9 @@ def test_the_old_site_is_fenced_and_saves_what_it_had_not_sent(mirrored):
     for write in lambda: admin.s3.put_object(Bucket="data", Key="x"), lambda: admin.s3.create_bucket(Bucket="new"):
         with raises_s3_error(409):
             write()
-    assert admin.read("data", "first") == b"unsent"
+    for method, path in ("GET", "/data/first"), ("HEAD", "/data/first"), ("GET", "/data"):
+        assert admin.send(method, path).status == 409
+    assert a.cairn("object", "get", "data", "first", "-", "-a", ACCOUNT) == b"unsent"
 
     def reports_the_fence():
         # The new source learns of the fence with its next pass, and pauses for longer after a slow one.

@@ -432,11 +432,12 @@ def test_a_fenced_site_drops_the_grants_that_its_successor_revokes(mirrored):
     catch_up(a)
     assert "remote other is fenced" in str(replication(b, "failover"))
 
-    def answers():
-        public = [a.fetch("GET", f"{a.url}/{bucket}/first").status for bucket in buckets]
-        return public + [temp_url(a, key) for key in ("of-account", "of-bucket")]
+    def grants():
+        policies = [admin.send("GET", f"/{bucket}?policy").status == 200 for bucket in buckets]
+        return policies + [temp_url(a, key) != 401 for key in ("of-account", "of-bucket")]
 
-    assert answers() == [200] * 5
+    assert grants() == [True] * 5
+    assert (a.fetch("GET", f"{a.url}/kept/first").status, temp_url(a, "of-bucket")) == (409, 409)
     successor = at(b, admin).s3
     soon(lambda: successor.delete_bucket_policy(Bucket="data"))
     successor.delete_object(Bucket="deleted", Key="first")
@@ -445,11 +446,10 @@ def test_a_fenced_site_drops_the_grants_that_its_successor_revokes(mirrored):
     b.cairn("bucket", "set", "data", "-a", ACCOUNT, "--property", "temp-url-key=new")
 
     def are_revoked():
-        assert answers() == [403, 403, 200, 401, 401]
+        assert grants() == [False, False, True, False, False]
 
     eventually(are_revoked)
     assert temp_url(a, "new") == 401, "a fenced site gains no grant"
-    assert admin.read("data", "first") == b"1"
 
     # The revocations count neither as unsent changes nor as this site's own restrictions.
     assert "settings of bucket" not in str(replication(a, *ACCEPT))
@@ -471,7 +471,7 @@ def test_a_site_that_is_restored_from_before_a_switch_gets_the_revocations_since
     a.restore()
     eventually(lambda: is_rejected(user))
     assert replication(a, "status", "--all")["role"] == "fenced"
-    assert admin.read("data", "first") == b"1"
+    assert admin.send("GET", "/data/first").status == 409
 
 
 @pytest.mark.long

@@ -96,9 +96,11 @@ def test_a_replaced_source_is_fenced_and_saves_its_last_writes(sites):
     with raises_s3_error(409) as response:
         a.put("refused")
     assert "fenced" in response["Error"]["Message"]
-    assert a.admin.read(BUCKET, "unsent") == b"last words"
+    with raises_s3_error(409):
+        a.admin.read(BUCKET, "unsent")
     assert b"replication unfence" in a.cairn("bucket", "set", BUCKET, "--thaw", code=6)
     a.replication("unfence")
+    assert a.admin.read(BUCKET, "unsent") == b"last words"
     a.put("after the fence")
 
     assert "--discard" in a.accept(code=6)

@@ -110,8 +110,8 @@ pub use reencode::{
 };
 pub use replication::sites::{
     LocalItem, account_mirror, bucket_site, check_not_being_fenced, check_not_fenced, effects,
-    has_unshared_secret, is_foreign_key, is_in_account_mirror, local_changes, restrictions,
-    shared_item, shared_source, shared_states, sites, unsettled_fences,
+    fenced_source, has_unshared_secret, is_foreign_key, is_in_account_mirror, local_changes,
+    restrictions, shared_item, shared_source, shared_states, sites, unsettled_fences,
 };
 pub use replication::{
     alias, audit_replication, changes, container_role, event_alias, replica, replica_session,

@@ -724,9 +724,9 @@ impl MetadataRpc {
         Ok(InterceptedService::new(channel, credentials))
     }
 
-    /// The client of a gateway, if this handle sends an attempt to write for one. Only such attempts expire.
+    /// The client of a gateway, if this handle acts for one.
     fn writer(&self) -> Option<model::Writer> {
-        let progress = self.progress.as_ref().filter(|_| self.expires.is_some())?;
+        let progress = self.progress.as_ref()?;
         Some(match progress.caller() {
             Some((user, key)) => model::Writer::of(&user, key.as_ref()),
             None => model::Writer::anonymous(),

@@ -43,6 +43,15 @@ impl Sender {
         Self::Named(model::Writer::from_encoded(encoded))
     }
 
+    /// Whether it is a user of an account or any client of a gateway, and so neither an operator nor the cluster itself.
+    pub(super) fn is_client(&self) -> bool {
+        match self {
+            Self::User(claims) => claims.role.is_of_account(),
+            Self::Named(_) => true,
+            Self::Cluster | Self::Unknown => false,
+        }
+    }
+
     pub(super) fn writer(&self) -> model::Writer {
         match self {
             Self::User(claims) => {

@@ -1,5 +1,5 @@
-//! A fenced site still serves reads, so it drops the grants that its successor has revoked. It gains none: its objects are
-//! outdated, and it may yet be the source again.
+//! A fenced site drops the grants that its successor has revoked, because it serves its objects again once it is unfenced or
+//! a replica. It gains none: its objects are outdated, and it may yet be the source again.
 
 use super::{
     identities,

@@ -370,6 +370,7 @@ impl Services {
             query.limit = query.limit.min(MAX_ENTRIES_WITH_WRITERS);
         }
         let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
+        self.check_not_replaced(&*view, &id)?;
         if !message.writers {
             return Ok(state::read::list_objects(&*view, &id, &query)?.into());
         }

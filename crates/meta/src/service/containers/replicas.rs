@@ -166,6 +166,7 @@ impl Services {
         let (_, _, id) = parse_container(&message.account, &message.container)?;
         let query = DetailsQuery::try_from(message.query.unwrap_or_default())?;
         let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
+        self.check_not_replaced(&*view, &id)?;
         Ok(read::version_details(&*view, &id, &query)?.into())
     }
 

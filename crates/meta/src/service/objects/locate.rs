@@ -31,6 +31,7 @@ impl Services {
         let (_, _, container) = parse_container(&message.account, &message.container)?;
         let name: ObjectName = message.object.parse()?;
         let view = self.node.partition_for_container(&container)?.linearizable_view().await?;
+        self.check_not_replaced(&*view, &container)?;
         let lookup = lookup_from(&message)?;
         // Gateways name the protocol whose rules they follow, S3 or Swift.
         let is_gateway = lookup.rules.is_some();
@@ -85,7 +86,11 @@ impl Services {
         }
         let mut last_failure = None;
         for attempt in 0..=MAX_ATTEMPTS {
-            let result = find_version(&*partition.linearizable_view().await?, &id, &name, &message);
+            let result = {
+                let view = partition.linearizable_view().await?;
+                self.check_not_replaced(&*view, &id)?;
+                find_version(&*view, &id, &name, &message)
+            };
             let FoundVersion { object, small_source, overhead } = result?;
             let Some(source) = small_source else {
                 return Ok(self.response_with_chunks(object, overhead)?);

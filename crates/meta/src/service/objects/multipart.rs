@@ -198,6 +198,7 @@ impl Services {
             self.upload_target(message.upload)?;
         let requested = part_range_from(message.wanted)?;
         let view = partition.linearizable_view().await?;
+        self.check_not_replaced(&*view, &container)?;
         let mut parts =
             read::locate_parts(&*view, &container, &object, &upload, requested.clone())?;
         if !message.tables {

@@ -80,6 +80,30 @@ impl Services {
         Ok(read::check_not_being_fenced(&*partition.local_view(), id, &mirrors)?)
     }
 
+    /// Rejects a client's read of objects in a source that another site has replaced. That site may have deleted them, or
+    /// made them private. The fence of a switch stops no reads, because the source has every change then.
+    pub(crate) fn check_not_replaced(
+        &self,
+        view: &dyn kvstore::Read,
+        id: &ContainerId,
+    ) -> Result<(), RequestError> {
+        if !self.sender.is_client() {
+            return Ok(());
+        }
+        let Some((account, name)) = read::fenced_source(view, id)? else { return Ok(()) };
+        let mirror = read::account_mirror(&*self.node.directory().local_view(), &account)?;
+        let is_temporary = mirror.is_some_and(|mirror| mirror.role != MirrorRole::Fenced)
+            && read::is_in_account_mirror(view, id)?;
+        if is_temporary {
+            return Ok(());
+        }
+        Err(conflict(format!(
+            "bucket {name} is fenced and outdated, because another site takes its writes: use that \
+             site; here it {}",
+            error_condition::FROZEN_UNTIL_THAWED
+        )))
+    }
+
     /// Rejects a user's change of an account's properties if this site only has a copy of the account. Quotas are
     /// exempt, because each site has its own.
     pub(crate) fn check_copy_properties(

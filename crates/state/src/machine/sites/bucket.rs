@@ -129,7 +129,7 @@ fn configure(
     Ok(response)
 }
 
-/// Applies revocations of access to the settings of a fenced source, which still serves reads but takes no other
+/// Applies revocations of access to the settings of a fenced source, which takes no other
 /// change. Rejected if its configurations have changed since the caller read them.
 fn revoke(
     cx: &mut ApplyContext,

@@ -85,6 +85,15 @@ pub fn check_not_fenced(view: &dyn Read, id: &ContainerId) -> Result<(), Failure
     }
 }
 
+/// The names of a container, if it is fenced and no replica.
+pub fn fenced_source(
+    view: &dyn Read,
+    id: &ContainerId,
+) -> Result<Option<(AccountName, model::ContainerName)>, Failure> {
+    let fenced = container::read(view, id)?.filter(|it| it.role.fenced && !it.role.replica);
+    Ok(fenced.map(|container| (container.account, container.name)))
+}
+
 /// Whether an account mirror has given a container its rule, its role as a replica, or its fence.
 pub fn is_in_account_mirror(view: &dyn Read, id: &ContainerId) -> Result<bool, Failure> {
     let is_fenced = container::read(view, id)?.is_some_and(|container| container.role.fenced);
