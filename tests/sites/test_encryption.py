@@ -59,6 +59,9 @@ def test_every_kind_of_encryption_is_readable_at_the_replica(sites):
             parts = [{"PartNumber": number, "ETag": s3.upload_part(**upload, PartNumber=number, Body=part)["ETag"]}
                      for number, part in [(2, data[:5 * MIB]), (7, data[5 * MIB:])]]
             s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
+    # Without a default at the source, the replica's own would keep the unencrypted objects out.
+    default = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}
+    s3.put_bucket_encryption(Bucket=BUCKET, ServerSideEncryptionConfiguration={"Rules": [default]})
     replication(a, "start", "--to", "b")
     replication(a, "status", "--wait", "2m")
     assert replication(a, "verify")["versions"] == len(objects)

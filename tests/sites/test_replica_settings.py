@@ -136,15 +136,23 @@ def test_the_other_site_may_run_the_last_release(old):
         assert a.contents() == b.contents()
 
 
-def test_the_status_says_that_an_encrypted_replica_stores_plain_text(sites):
+def test_a_replica_with_its_own_default_encryption_takes_no_plain_text(sites):
     a, b = sites
-    a.put("scan")
     b.admin.s3.create_bucket(Bucket=BUCKET)
     b.admin.s3.put_bucket_encryption(Bucket=BUCKET, ServerSideEncryptionConfiguration={
         "Rules": [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}]})
     a.mirror_to(b)
-    assert "ServerSideEncryption" not in b.admin.s3.head_object(Bucket=BUCKET, Key="scan")
-    assert "only the replica has default encryption" in str(a.replication("status"))
+    a.admin.s3.put_object(Bucket=BUCKET, Key="encrypted", Body=b"1", ServerSideEncryption="AES256")
+    a.put("scan")
+
+    def has_failed():
+        assert "only the replica has default encryption" in str(a.rows("replication", "status", BUCKET, "--names"))
+        assert b.admin.keys(BUCKET) == ["encrypted"]
+
+    eventually(has_failed)
+    b.admin.s3.delete_bucket_encryption(Bucket=BUCKET)
+    a.catch_up()
+    assert b.admin.keys(BUCKET) == ["encrypted", "scan"]
 
 
 def test_a_source_that_knows_of_the_promotion_takes_no_writes(sites):

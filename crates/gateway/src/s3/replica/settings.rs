@@ -15,7 +15,7 @@ use model::{
     sites::{BucketChange, Configuration, ContainerSettings, SourceSettings, StatementId},
 };
 use replication::{
-    ErrorKind, HELD_SETTINGS,
+    Entry, ErrorKind, HELD_SETTINGS,
     wire::{LACKS_POLICY, MAX_BATCH, Reply},
 };
 use s3::settings::mirror::{
@@ -71,6 +71,23 @@ impl SessionCall<'_> {
             _ => ReplicaError(error),
         })?;
         Ok(Reply::Configured(warnings))
+    }
+
+    /// Rejects unencrypted data if only this site encrypts the bucket by default. A mirror stores its source's bytes, so the
+    /// default cannot be applied.
+    pub async fn check_encrypted(&self, entry: &Entry) -> Result<()> {
+        if entry.cipher.is_some() || !self.bucket.settings.encrypts_by_default() {
+            return Ok(());
+        }
+        let source = self.replica.site().await?.source;
+        let theirs = source.and_then(|source| mirror::load(&source.documents).ok());
+        if theirs.is_some_and(|settings| settings.encrypts_by_default()) {
+            return Ok(());
+        }
+        Err(ReplicaError::rejected(
+            "the object is not encrypted, and only the replica has default encryption: set default \
+             encryption at the source too, or remove it at the replica",
+        ))
     }
 
     /// Records the periods to which the source cannot be rewound.

@@ -211,6 +211,7 @@ impl SessionCall<'_> {
                 bytes.imported(entry.md5, entry.cipher.is_some())
             }
             Encoding::Stored(key) => {
+                self.check_encrypted(entry).boxed().await?;
                 if let Some(key) = key {
                     sealed = Some(gateway.seal_transfer_key(container, entry, &key).boxed().await?);
                 }

@@ -39,6 +39,9 @@ impl SessionCall<'_> {
         entry.description.check()?;
         let (session, tag) = (self.replica.session(self.id), wire::upload_tag(&entry, &encoding));
         let is_import = encoding == Encoding::Import;
+        if !is_import {
+            self.check_encrypted(&entry).await?;
+        }
         let mut uploads = self.uploads(entry.name.as_str(), UPLOADS_OF_NAME).await?;
         uploads.retain(|upload| upload.object == entry.name);
         let mut found = None;

@@ -119,14 +119,6 @@ pub fn merge(
     let (policy, shared_denies) = merge_policy(&local, site, &source, &theirs, &replica.name)?;
     let is_inherited = local.encryption == previous.encryption;
     let encryption = stronger(local.encryption.as_ref(), theirs.encryption.as_ref(), is_inherited);
-    if encryption.as_ref().is_some_and(|config| config.by_default) && !theirs.encrypts_by_default()
-    {
-        warnings.push(
-            "only the replica has default encryption, so it stores unencrypted objects as they \
-             are; set default encryption at the source"
-                .to_owned(),
-        );
-    }
     let block = union(local.public_access_block(), theirs.public_access_block());
     let public_access =
         if block == PublicAccess::default() { local.public_access } else { Some(block) };
