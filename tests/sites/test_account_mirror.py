@@ -267,7 +267,10 @@ def test_sites_with_different_buckets_of_one_name_are_not_complete(mirrored):
 
 def test_the_old_site_is_fenced_and_saves_what_it_had_not_sent(mirrored):
     a, b, admin = mirrored
+    admin.s3.put_object(Bucket="data", Key="moved", Body=b"1")
+    catch_up(a)
     b.stop()
+    admin.s3.delete_object(Bucket="data", Key="moved")
     admin.s3.put_object(Bucket="data", Key="first", Body=b"unsent")
     admin.s3.create_bucket(Bucket="unknown")
     admin.s3.put_object(Bucket="unknown", Key="only here", Body=b"2")
@@ -301,12 +304,15 @@ def test_the_old_site_is_fenced_and_saves_what_it_had_not_sent(mirrored):
     admin.s3.put_object(Bucket="data", Key="at both sites", Body=b"3")
     assert "both sites take writes" in replication(a, "start", "--all", "--to", "other", code=1)
 
-    assert "2 objects queued" in str(replication(a, "accept", "--all", "--from", "other", "--plan")["steps"])
+    assert "3 objects queued" in str(replication(a, "accept", "--all", "--from", "other", "--plan")["steps"])
     replication(a, "accept", "--all", "--from", "other")
     catch_up(b)
     for site in a, b:
-        assert (at(site, admin).keys("data"), at(site, admin).read("data", "first")) == (["first", "second"], b"1")
-    data, unknown = replication(a, "status", "--all")["saved"]
+        assert at(site, admin).keys("data") == ["first", "moved", "second"]
+        assert at(site, admin).read("data", "first") == b"1"
+    status = replication(a, "status", "--all")
+    data, unknown = status["saved"]
+    assert status["saved_with_deletions"] == [data]
     assert a.cairn("object", "get", data, "first", "-", "-a", ".cairn") == b"unsent"
     assert a.cairn("object", "get", data, "at both sites", "-", "-a", ".cairn") == b"3"
     assert a.cairn("object", "get", unknown, "only here", "-", "-a", ".cairn") == b"2"

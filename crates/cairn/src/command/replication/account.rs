@@ -94,6 +94,9 @@ async fn show(account: &Account<'_>, outcome: Outcome, output: Output) -> Result
         if client.show_container(&SYSTEM_ACCOUNT.parse()?, store).await?.lock.is_some() {
             view.saved_with_locks.push(store.clone());
         }
+        if gateway::unsent::has_deletions(client, store).await? {
+            view.saved_with_deletions.push(store.clone());
+        }
     }
     Ok(output.show(&view, AccountView::text)?)
 }

@@ -29,6 +29,8 @@ pub struct AccountView {
     pub saved: Vec<ContainerName>,
     /// Those of them in which a version has a legal hold or a retention.
     pub saved_with_locks: Vec<ContainerName>,
+    /// Those of them with a delete marker for an object that the other site had not deleted.
+    pub saved_with_deletions: Vec<ContainerName>,
     /// At a replica or a fenced site: what holds only there.
     pub local_changes: Vec<String>,
     /// What the command has done, or with --plan would do.
@@ -52,6 +54,7 @@ impl AccountView {
             notes: mirror.notes.clone(),
             saved: Vec::new(),
             saved_with_locks: Vec::new(),
+            saved_with_deletions: Vec::new(),
             local_changes: Vec::new(),
             steps,
             buckets: sources.chain(buckets.replicas.iter().map(StatusView::of_replica)).collect(),
@@ -91,6 +94,12 @@ impl AccountView {
             lines.push(format!(
                 "unsent changes {state}: `cairn object list {bucket} -a {SYSTEM_ACCOUNT} --versions`"
             ));
+            if self.saved_with_deletions.contains(store) {
+                lines.push(format!(
+                    "  the source may still have objects that were deleted here: delete them again; \
+                     `cairn object list {bucket} -a {SYSTEM_ACCOUNT} --deleted` names them"
+                ));
+            }
             if self.saved_with_locks.contains(store) {
                 let text = "  only these copies keep an unsent legal hold or retention: set it again at the source";
                 lines.push(text.to_owned());

@@ -65,6 +65,16 @@ pub async fn saved_buckets(
     }
 }
 
+/// Whether one of those buckets records an unsent deletion.
+///
+/// # Errors
+/// The bucket cannot be listed.
+pub async fn has_deletions(client: &Client, store: &ContainerName) -> Result<bool, Error> {
+    let system: AccountName = SYSTEM_ACCOUNT.parse()?;
+    let mut deleted = client.list_objects(&system, store).deleted(true).entries();
+    Ok(deleted.try_next().await?.is_some())
+}
+
 fn store_prefix(account: &AccountName) -> String {
     format!("unsent-{}-", AccountNumber::of(account))
 }
