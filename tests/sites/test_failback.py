@@ -84,3 +84,44 @@ def test_a_replica_takes_no_weaker_policy_and_its_plan_names_lost_objects(sites,
         assert "has lost 1 version at this site, such as report" in steps and "every change" not in steps
 
     eventually(names_the_loss, 90)
+
+
+def test_each_unsent_revocation_of_a_user_or_key_outlasts_a_failback(sites, tmp_path):
+    a, b = sites
+    admin = a.user(f"{ACCOUNT}:admin")
+    admin.s3.create_bucket(Bucket="data")
+    put_policy(a, tmp_path, "list", ("Allow", "s3:ListBucket"))
+    put_policy(a, tmp_path, "nothing", ("Deny", "s3:*"))
+    revocations = {
+        "deleted": lambda user: ("user", "delete", user.name),
+        "suspended": lambda user: ("user", "set", user.name, "--disable"),
+        "demoted": lambda user: ("user", "set", user.name, "--role", "member"),
+        "denied": lambda user: ("iam", "user", "set", user.name, "--attach", "nothing"),
+        "detached": lambda user: ("iam", "user", "set", user.name, "--detach", "list"),
+        "key-deleted": lambda user: ("key", "delete", user.access_key),
+        "key-disabled": lambda user: ("key", "set", user.access_key, "--disable"),
+    }
+    users = {name: a.user(f"{ACCOUNT}:{name}", "member" if name == "detached" else "reader") for name in revocations}
+    a.cairn("iam", "user", "set", users["detached"].name, "--attach", "list")
+    set_up(a, b, tmp_path / "sites.toml")
+    catch_up(a)
+
+    def admits(site, expected):
+        assert [name for name, user in users.items() if at(site, user).send("GET", "/data").status == 200] == expected
+
+    eventually(lambda: admits(b, list(users)))
+    b.stop()
+    for name, revocation in revocations.items():
+        a.cairn(*revocation(users[name]))
+    a.kill()
+    b.start()
+    replication(b, "failover")
+    a.start()
+    replication(a, "accept", "--all", "--from", "other")
+    catch_up(b)
+    assert admin.keys("data") == []
+    admits(a, [])
+    replication(b, "switch", "--max-pause", "1m")
+    catch_up(a)
+    for site in a, b:
+        eventually(lambda site=site: admits(site, []))

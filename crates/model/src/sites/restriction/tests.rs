@@ -110,3 +110,47 @@ fn a_keys_own_policy_narrows_the_one_that_its_source_gets_later() {
     let SharedItem::Key(key) = restricted else { unreachable!() };
     assert!(key.policy.is_some_and(|text| text.contains("s3:GetObject") && !text.contains("s3:*")));
 }
+
+fn allowing(actions: &[&str]) -> String {
+    statements::join(&[json!({"Effect": "Allow", "Action": actions, "Resource": "*"})]).unwrap()
+}
+
+#[test]
+fn an_unsent_revocation_is_withheld_from_each_kind_of_policy() {
+    let in_each_place = |text: String| {
+        let version = crate::PolicyVersion { document: text.clone(), created: 0 };
+        [
+            key(|it| it.policy = Some(text.clone())),
+            role(|it| it.inline_policies = [("inline".into(), text.clone())].into()),
+            role(|it| it.trust_policy = Some(text.clone())),
+            role(|it| it.versions = [(it.default_version, version)].into()),
+        ]
+    };
+    let shared = in_each_place(allowing(&["s3:GetObject", "s3:PutObject"]));
+    let local = in_each_place(allowing(&["s3:GetObject"]));
+    for (shared, local) in shared.iter().zip(&local) {
+        let mut item = shared.clone();
+        withhold_revoked(&mut item, shared, local);
+        let text = format!("{item:?}");
+        assert!(text.contains("s3:GetObject") && !text.contains("s3:PutObject"), "{text}");
+
+        // A right that the new source has granted is not revoked.
+        let mut item = shared.clone();
+        withhold_revoked(&mut item, local, local);
+        assert_eq!(item, *shared);
+    }
+}
+
+#[test]
+fn a_removed_inline_policy_or_audience_stays_removed() {
+    let with = |audiences: &[&str], inline: Option<String>| {
+        role(|it| {
+            it.audiences = audiences.iter().map(ToString::to_string).collect();
+            it.inline_policies.extend(inline.map(|text| ("work".to_owned(), text)));
+        })
+    };
+    let work = Some(allowing(&["s3:GetObject"]));
+    let mut item = with(&["kept", "removed", "new"], work.clone());
+    withhold_revoked(&mut item, &with(&["kept", "removed"], work), &with(&["kept"], None));
+    assert_eq!(item, with(&["kept", "new"], None));
+}
