@@ -5766,6 +5766,9 @@ pub struct ReadPartitionsRequest {
     /// Whether the reads must see every write that was acknowledged before the call.
     #[prost(bool, tag = "3")]
     pub confirmed: bool,
+    /// Whether the node omits the partitions that it does not lead. Release 0.5 ignores this.
+    #[prost(bool, tag = "4")]
+    pub only_led: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ReadPartitionsResponse {
@@ -5791,6 +5794,11 @@ pub mod read_partitions_response {
         /// Present while the partition has an unconfirmed jump of the clock.
         #[prost(uint64, optional, tag = "5")]
         pub clock_jump: ::core::option::Option<u64>,
+        /// With `only_led` and a read of an account's usage: what its writes in flight may add.
+        #[prost(uint64, tag = "6")]
+        pub reserved_bytes: u64,
+        #[prost(uint64, tag = "7")]
+        pub reserved_objects: u64,
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

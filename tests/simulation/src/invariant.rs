@@ -128,7 +128,7 @@ pub enum Invariant {
     Healed = 34,
     /// 35: a switch loses no acknowledged write.
     Switched = 35,
-    /// 36: an account exceeds its quota only by the documented bound, and can use all of it.
+    /// 36: an account never exceeds its quota, and can use all of it.
     Quota = 36,
     /// 37: after a host has stopped with the cluster's consent, reads and writes continue.
     MayStop = 37,

@@ -21,7 +21,7 @@ use crate::{
 use boxed::boxed;
 use futures::future::{join, join_all};
 use kvstore::{Excerpt, Read};
-use model::{Error, PartitionId, SetId, Slot, error_condition::set_stays_down};
+use model::{Error, PartitionId, SetId, Slot, Usage, error_condition::set_stays_down};
 use parking_lot::Mutex;
 use proto::v1;
 use state::LogTime;
@@ -44,6 +44,8 @@ pub(crate) enum Freshness {
     Local,
     /// Includes everything that was acknowledged before the call.
     Confirmed,
+    /// As `Confirmed`, and from the partition's leader, which alone knows the writes in flight.
+    Leader,
 }
 
 /// The state of a partition, at least as far as the requested reads need it.
@@ -54,6 +56,8 @@ pub(crate) struct PartitionView {
     pub(crate) time: LogTime,
     /// The feature level.
     pub(crate) level: u32,
+    /// With [`Freshness::Leader`] and [`PartitionRead::Usage`]: what the account's writes in flight may add.
+    pub(crate) reserved: Usage,
     origin: ViewOrigin,
 }
 
@@ -69,6 +73,7 @@ impl PartitionView {
             view: partition.local_view(),
             time: partition.time(clock),
             level: partition.feature_level(),
+            reserved: Usage::default(),
             origin: ViewOrigin::Replica { partition: partition.clone(), clock },
         }
     }
@@ -81,6 +86,7 @@ impl PartitionView {
             view: Box::new(excerpt),
             time: LogTime::from_micros(message.time),
             level: message.level,
+            reserved: Usage { bytes: message.reserved_bytes, objects: message.reserved_objects },
             origin: ViewOrigin::Excerpt { clock_jump: message.clock_jump },
         })
     }
@@ -132,7 +138,11 @@ impl Node {
         reads: &[PartitionRead],
         freshness: Freshness,
     ) -> Result<PartitionView, Error> {
-        if let Some(partition) = self.readable(id) {
+        if freshness == Freshness::Leader {
+            if let Some(view) = self.leader_view(id, reads).await {
+                return Ok(view);
+            }
+        } else if let Some(partition) = self.readable(id) {
             if freshness == Freshness::Confirmed {
                 // No command was proposed, so the error must not be *indeterminate*.
                 self.catch_up(partition)
@@ -149,7 +159,8 @@ impl Node {
         outcomes.remove(&id).unwrap_or_else(|| Err(self.unreadable(id, "no node was asked")))
     }
 
-    /// [`Self::read_partition`] for each data partition, in the order of their ids. Calls each other set once.
+    /// [`Self::read_partition`] for each data partition, in the order of their ids. Calls each other set once, or
+    /// each leader.
     #[boxed]
     pub(crate) async fn read_each(
         &self,
@@ -161,25 +172,24 @@ impl Node {
         let clock = self.now();
         let mut outcomes = Outcomes::new();
         let mut local_reads = Vec::new();
-        let mut foreign_by_set: BTreeMap<SetId, BTreeSet<PartitionId>> = BTreeMap::new();
+        let mut by_call: BTreeMap<_, BTreeSet<PartitionId>> = BTreeMap::new();
         for id in self.data_partition_ids() {
             match self.readable(id) {
                 Some(partition) if needs_no_wait => {
                     outcomes.insert(id, Ok(PartitionView::of_replica(partition, clock)));
                 }
-                Some(_) => {
+                Some(partition) if freshness != Freshness::Leader || partition.is_leader() => {
                     local_reads
                         .push(async move { (id, self.read_partition(id, reads, freshness).await) });
                 }
-                None => {
-                    foreign_by_set.entry(self.home_of(id)).or_default().insert(id);
+                _ => {
+                    let call = (self.home_of(id), self.first_to_ask(id, freshness));
+                    by_call.entry(call).or_default().insert(id);
                 }
             }
         }
-        let fetches: Vec<_> = foreign_by_set
-            .into_values()
-            .map(|ids| self.fetch_views(ids, reads, freshness))
-            .collect();
+        let fetches: Vec<_> =
+            by_call.into_values().map(|ids| self.fetch_views(ids, reads, freshness)).collect();
         let (local, fetched) = join(join_all(local_reads), join_all(fetches)).await;
         outcomes.extend(local);
         outcomes.extend(fetched.into_iter().flatten());
@@ -197,6 +207,17 @@ impl Node {
             outcomes.retain(Result::is_ok);
         }
         outcomes.into_iter().collect()
+    }
+
+    /// The presumed leader of a partition, if a read needs the leader.
+    fn first_to_ask(&self, id: PartitionId, freshness: Freshness) -> Option<String> {
+        if freshness != Freshness::Leader {
+            return None;
+        }
+        match self.readable(id) {
+            Some(replica) => replica.leader_address(),
+            None => self.foreign.leaders.lock().get(&id).cloned(),
+        }
     }
 
     /// The replica set that holds a partition, or set 0 if the layout cannot be read. A wrong answer does no harm: it

@@ -265,16 +265,10 @@ impl Node {
         self.partitions.values().filter(|partition| partition.id() != PartitionId::DIRECTORY)
     }
 
-    /// [`Self::catch_up`] for the data partitions that match `is_selected`.
-    pub(crate) async fn catch_up_data(
-        &self,
-        is_selected: fn(&Partition) -> bool,
-    ) -> Result<(), model::Error> {
-        let catch_ups: Vec<_> = self
-            .data_partitions()
-            .filter(|partition| is_selected(partition))
-            .map(|partition| self.catch_up(partition))
-            .collect();
+    /// [`Self::catch_up`] for all data partitions.
+    pub(crate) async fn catch_up_data(&self) -> Result<(), model::Error> {
+        let catch_ups: Vec<_> =
+            self.data_partitions().map(|partition| self.catch_up(partition)).collect();
         // No command was proposed, so the error must not be *indeterminate*.
         let failed = |error: model::Error| model::Error::unavailable(error.message);
         futures::future::try_join_all(catch_ups).await.map(drop).map_err(failed)

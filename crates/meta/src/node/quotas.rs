@@ -2,99 +2,66 @@
 //!
 //! The state machine checks a write against the account's usage in its own partition, plus the usage in the other
 //! partitions, which the leader puts into the command. Other writes in flight can make that second number too low. So
-//! each write first *reserves* its growth in the account's *ledger* on this node. If the usage plus all reservations
-//! clearly fits, the write runs concurrently with the others. Otherwise it runs alone, against the confirmed usage.
+//! each write first *reserves* its growth in the account's *ledger* on this node, and then asks the leaders of all
+//! partitions for the usage and the reservations. Of two concurrent writes, at least one thus sees the other.
 //!
-//! In a large cluster, some partitions are on other *replica sets* of nodes, and their usage is read over the network.
+//! A write proceeds if the usage plus all reservations fits, or if its reservation is the only one. Otherwise it gives
+//! the reservation up, and tries again.
 
 mod foreign;
+mod ledger;
 mod marks;
+
+pub(crate) use ledger::QuotaLedgers;
 
 use super::{
     Node,
     foreign::{Freshness, PartitionRead},
 };
 use crate::{config::PlantedFault, consensus::partition::Partition, storage::fence};
-use foreign::QuotaCache;
-use futures::future::try_join;
-use kvstore::Read;
+use ledger::Reservation;
 use model::{AccountName, Error, Quota, Usage};
-use parking_lot::Mutex;
 use state::{Failure, read};
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Weak},
-    time::Duration,
-};
+use std::time::Duration;
 use tokio::{
-    sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock},
-    time::{Instant, timeout, timeout_at},
+    sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard},
+    time::{Instant, sleep, timeout_at},
 };
 
-/// Timeout for reading the quota and acquiring the lock, and again for the replicas to catch up. Both together must
-/// stay within two seconds, because a command with inline data is rejected once it is too old.
+/// Timeout for reading the quota and waiting for the write's turn, and again for finding the other nodes idle. Both
+/// together must stay within two seconds, because a command with inline data is rejected once it is too old.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A write of this size (16 TiB) or more always runs alone. It could saturate the sum of the reservations, from which
-/// it is later subtracted.
-const MIN_EXCLUSIVE_BYTES: u64 = 1 << 44;
+/// A write that has met a write of another node waits for a random time of up to 255 such steps.
+const BACKOFF_STEP: Duration = Duration::from_micros(200);
 
-/// The sum of the reservations of an account. A write that runs alone holds the outer lock exclusively.
-type QuotaLedger = RwLock<Mutex<Usage>>;
-
-/// The ledgers of the accounts that have writes in flight.
-#[derive(Default)]
-pub(crate) struct QuotaLedgers {
-    by_account: Mutex<BTreeMap<AccountName, Weak<QuotaLedger>>>,
-    foreign_quotas: QuotaCache,
-}
-
-impl QuotaLedgers {
-    fn for_account(&self, account: &AccountName) -> Arc<QuotaLedger> {
-        let mut ledgers = self.by_account.lock();
-        if let Some(ledger) = ledgers.get(account).and_then(Weak::upgrade) {
-            return ledger;
-        }
-        ledgers.retain(|_, ledger| ledger.strong_count() > 0);
-        let ledger = Arc::default();
-        ledgers.insert(account.clone(), Arc::downgrade(&ledger));
-        ledger
-    }
-}
-
-/// A write's quota reservation or exclusive lock. It must be held until the command is applied.
-pub(crate) enum QuotaReservation {
-    /// The write runs concurrently with others, and has reserved this usage.
-    Shared(OwnedRwLockReadGuard<Mutex<Usage>>, Usage),
-    /// The write runs alone.
-    Exclusive { _guard: OwnedRwLockWriteGuard<Mutex<Usage>> },
-}
-
-impl Drop for QuotaReservation {
-    fn drop(&mut self) {
-        if let Self::Shared(ledger, growth) = self {
-            let mut reserved = ledger.lock();
-            *reserved = *reserved - *growth;
-        }
-    }
+/// A write's place among this node's writes to the account. It must be held until the command has returned.
+pub(crate) enum Turn {
+    Shared { _guard: OwnedRwLockReadGuard<()> },
+    Exclusive { _guard: OwnedRwLockWriteGuard<()> },
 }
 
 fn internal_error(failure: Failure) -> Error {
     fence::read_error(failure)
 }
 
-fn usage_in(view: &dyn Read, account: &AccountName) -> Result<Usage, Error> {
-    read::account_usage(view, account).map_err(internal_error)
-}
-
 /// An account's quota, and its usage as the leader of one partition sees it.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub(crate) struct QuotaState {
     pub(crate) quota: Option<Quota>,
     /// The usage in that partition.
     pub(crate) here: Usage,
     /// The usage in all other partitions.
     pub(crate) elsewhere: Usage,
+    /// The reservations in all partitions, if their leaders were asked.
+    reserved: Usage,
+}
+
+impl QuotaState {
+    /// Whether the quota holds even if every write in flight succeeds.
+    fn fits(&self) -> bool {
+        self.quota.is_none_or(|quota| quota.allows(self.here + self.elsewhere + self.reserved))
+    }
 }
 
 impl Node {
@@ -111,113 +78,91 @@ impl Node {
         }
     }
 
-    /// Reads an account's usage from replicas that may lag, and returns it together with `quota`.
+    /// Reads an account's quota, and its usage in all partitions of all sets. The usage is not cached, because a single
+    /// writer could then fill the quota once in each set.
     pub(crate) async fn quota_state(
         &self,
         account: &AccountName,
-        quota: Option<Quota>,
         partition: &Partition,
-    ) -> Result<QuotaState, Error> {
-        let mut elsewhere = Usage::default();
-        if self.counts_other_sets() {
-            elsewhere = Box::pin(self.usage_in_sets(account, partition, Freshness::Local)).await?;
-        } else {
-            for other in self.data_partitions().filter(|other| other.id() != partition.id()) {
-                elsewhere = elsewhere + usage_in(&*other.local_view(), account)?;
-            }
-        }
-        let here = usage_in(&*partition.local_view(), account)?;
-        Ok(QuotaState { quota, here, elsewhere })
-    }
-
-    /// The quota and the usage with all acknowledged changes, such as a deletion or a raised quota.
-    pub(crate) async fn confirmed_quota_state(
-        &self,
-        account: &AccountName,
-        partition: &Partition,
-    ) -> Result<QuotaState, Error> {
-        if !self.counts_other_sets() {
-            self.catch_up_data(|partition| !partition.is_leader()).await?;
-            let quota = self.account_quota(account).await?;
-            return self.quota_state(account, quota, partition).await;
-        }
-        let quota = self.read_quota(account, Freshness::Confirmed);
-        let elsewhere = self.usage_in_sets(account, partition, Freshness::Confirmed);
-        let (quota, elsewhere) = Box::pin(try_join(quota, elsewhere)).await?;
-        let here = usage_in(&*partition.local_view(), account)?;
-        Ok(QuotaState { quota, here, elsewhere })
-    }
-
-    fn counts_other_sets(&self) -> bool {
-        self.has_sets() && !self.config.hooks.is_planted(PlantedFault::LocalUsage)
-    }
-
-    /// The usage in all partitions of all sets, except one partition. The result is not cached, because a single writer
-    /// could then fill the quota once in each set.
-    async fn usage_in_sets(
-        &self,
-        account: &AccountName,
-        except: &Partition,
         freshness: Freshness,
-    ) -> Result<Usage, Error> {
-        let reads = [PartitionRead::Usage(account.clone())];
-        let mut sum = Usage::default();
-        for partition in self.read_all(&reads, freshness).await? {
-            if partition.id != except.id() {
-                sum = sum + usage_in(&*partition.view, account)?;
+    ) -> Result<QuotaState, Error> {
+        let home = self.partition_id(account.slot())?;
+        let ignores_other_sets = self.config.hooks.is_planted(PlantedFault::LocalUsage);
+        let reads =
+            [PartitionRead::Usage(account.clone()), PartitionRead::Account(account.clone())];
+        let mut state = QuotaState::default();
+        for part in self.read_all(&reads, freshness).await? {
+            if part.id == home {
+                state.quota = read::account_quota(&*part.view, account).map_err(internal_error)?;
             }
+            let usage = read::account_usage(&*part.view, account).map_err(internal_error)?;
+            if part.id == partition.id() {
+                state.here = usage;
+            } else if !ignores_other_sets || self.readable(part.id).is_some() {
+                state.elsewhere = state.elsewhere + usage;
+            }
+            state.reserved = state.reserved + part.reserved;
         }
-        Ok(sum)
+        Ok(state)
     }
 
-    /// Reserves quota for a write that adds at most `growth` in a partition. The read of `quota` began at `started`.
+    /// Reserves quota for a write that adds at most `growth` in a partition which this node leads. The look-up of the
+    /// account's quota began at `started`.
     ///
     /// # Errors
-    /// *Unavailable* after [`TIMEOUT`], if a replica set is silent, or if a partition has no leader and the quota is nearly
-    /// used up.
+    /// *Unavailable* if a partition has no leader that responds, or if other writes take too long near the quota.
     pub(crate) async fn reserve_quota(
         &self,
-        (account, quota): (&AccountName, Quota),
+        account: &AccountName,
         partition: &Partition,
         growth: Usage,
         started: Instant,
-    ) -> Result<(QuotaReservation, QuotaState), Error> {
-        // Other nodes may lead other partitions. The worst case assumes that each has reserved as much as this node.
-        let mut nodes = partition.voter_count().max(1);
-        if self.has_sets() {
-            nodes = nodes.max(self.registry.layout()?.voter_count());
-        }
+    ) -> Result<(Turn, Reservation, QuotaState), Error> {
         let ledger = self.ledgers.for_account(account);
-        let busy = |_| {
+        let busy = || {
             Error::unavailable(format!(
                 "account {account} is near its quota, where writes are checked one at a time: try again"
             ))
         };
         let deadline = started + TIMEOUT;
-        if growth.bytes < MIN_EXCLUSIVE_BYTES {
-            let shared = timeout_at(deadline, ledger.clone().read_owned()).await.map_err(busy)?;
-            let reserved = {
-                let mut reserved = shared.lock();
-                *reserved = *reserved + growth;
-                *reserved
-            };
-            let reservation = QuotaReservation::Shared(shared, growth);
-            // Read the usage after reserving, so that every other write counts in the usage, the reservations, or
-            // both.
-            let state = timeout_at(deadline, self.quota_state(account, Some(quota), partition));
-            let state = state.await.map_err(|_| self.silent_set(account))??;
-            let mut worst_case = state.here + state.elsewhere;
-            for _ in 0..nodes {
-                worst_case = worst_case + reserved;
+        let turn = timeout_at(deadline, ledger.turn.clone().read_owned()).await;
+        let shared = turn.map_err(|_| busy())?;
+        let reservation = Reservation::new(ledger.clone(), partition.id(), growth);
+        let state = self.ask_leaders(account, partition, deadline).await?;
+        if state.fits() {
+            return Ok((Turn::Shared { _guard: shared }, reservation, state));
+        }
+        drop(reservation);
+        drop(shared);
+
+        // The write may not fit, so it runs alone, and the state machine decides.
+        let turn = timeout_at(deadline, ledger.turn.clone().write_owned()).await;
+        let exclusive = turn.map_err(|_| busy())?;
+        // A separate timeout: in a long queue, each write would otherwise get its turn too late to use it.
+        let deadline = Instant::now() + TIMEOUT;
+        loop {
+            let reservation = Reservation::new(ledger.clone(), partition.id(), growth);
+            let state = self.ask_leaders(account, partition, deadline).await?;
+            let is_alone = state.reserved - growth == Usage::default();
+            if is_alone || state.fits() {
+                return Ok((Turn::Exclusive { _guard: exclusive }, reservation, state));
             }
-            if quota.allows(worst_case) {
-                return Ok((reservation, state));
+            drop(reservation);
+            let [steps] = self.seams.random_bytes::<1>();
+            sleep(BACKOFF_STEP * u32::from(steps)).await;
+            if Instant::now() + TIMEOUT / 2 > deadline {
+                return Err(busy());
             }
         }
-        // The write may not fit, so it runs alone, and is checked against the confirmed usage.
-        let _guard = timeout_at(deadline, ledger.write_owned()).await.map_err(busy)?;
-        // A separate timeout: in a long queue, each write would otherwise get the lock too late to use it.
-        let state = timeout(TIMEOUT, self.confirmed_quota_state(account, partition)).await;
-        Ok((QuotaReservation::Exclusive { _guard }, state.map_err(busy)??))
+    }
+
+    async fn ask_leaders(
+        &self,
+        account: &AccountName,
+        partition: &Partition,
+        deadline: Instant,
+    ) -> Result<QuotaState, Error> {
+        let state = timeout_at(deadline, self.quota_state(account, partition, Freshness::Leader));
+        state.await.map_err(|_| self.silent_set(account))?
     }
 }

@@ -80,7 +80,7 @@ async fn each_running_voter_prepares_the_scans_of_a_flush() {
     };
     services.create_container(create, None).await.unwrap();
     for node in &nodes {
-        node.catch_up_data(|_| true).await.unwrap();
+        node.catch_up_data().await.unwrap();
     }
     assert!(stores.prepared.lock().is_empty());
 

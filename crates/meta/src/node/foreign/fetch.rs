@@ -26,6 +26,7 @@ const HEDGE_DIVISOR: u32 = 10;
 
 /// The progress of one call of [`Node::fetch_views`].
 struct ViewFetch {
+    freshness: Freshness,
     /// The partitions that no holder has served yet.
     missing: BTreeSet<PartitionId>,
     /// The addresses of the holders that are still to be asked, in that order.
@@ -36,8 +37,9 @@ struct ViewFetch {
 }
 
 impl ViewFetch {
-    fn new(node: &Node, ids: BTreeSet<PartitionId>) -> Self {
+    fn new(node: &Node, ids: BTreeSet<PartitionId>, freshness: Freshness) -> Self {
         let mut fetch = Self {
+            freshness,
             missing: ids,
             holders_to_ask: VecDeque::new(),
             outcomes: Outcomes::new(),
@@ -47,17 +49,27 @@ impl ViewFetch {
             Ok(holders) => fetch.holders_to_ask = holders,
             Err(error) => fetch.last_failure = error.message,
         }
+        if let Some(leader) = fetch.missing.first().and_then(|id| node.first_to_ask(*id, freshness))
+        {
+            fetch.holders_to_ask.retain(|address| *address != leader);
+            fetch.holders_to_ask.push_front(leader);
+        }
         fetch
     }
 
     /// Keeps those views from the holder at `address` that are still missing.
     fn accept(&mut self, address: String, views: Vec<PartitionView>, foreign: &ForeignPartitions) {
+        let known = if self.freshness == Freshness::Leader {
+            &foreign.leaders
+        } else {
+            &foreign.responders
+        };
         let mut has_served_any = false;
         for view in views {
             let was_missing = self.missing.remove(&view.id);
             if was_missing {
                 has_served_any = true;
-                foreign.responders.lock().insert(view.id, address.clone());
+                known.lock().insert(view.id, address.clone());
                 self.outcomes.insert(view.id, Ok(view));
             }
         }
@@ -87,7 +99,7 @@ impl Node {
         freshness: Freshness,
     ) -> Outcomes {
         let hedge_delay = timeout_of(reads) / HEDGE_DIVISOR;
-        let mut fetch = ViewFetch::new(self, ids);
+        let mut fetch = ViewFetch::new(self, ids, freshness);
         let mut open_calls = FuturesUnordered::new();
         // Each turn asks one more holder, and then waits for the end of any open call, or for the hedge delay.
         while !fetch.missing.is_empty() {
@@ -124,7 +136,8 @@ impl Node {
             partitions,
             reads: postcard::to_allocvec(reads)
                 .map_err(|error| Error::internal(error.to_string()))?,
-            confirmed: freshness == Freshness::Confirmed,
+            confirmed: freshness != Freshness::Local,
+            only_led: freshness == Freshness::Leader,
         };
         let mut holder = self.peers.get(address)?;
         let response = timeout(timeout_of(reads), holder.read_partitions(request))

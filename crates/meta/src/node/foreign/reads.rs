@@ -207,6 +207,8 @@ fn record_from(
         time: partition.time.as_micros(),
         level: partition.level,
         clock_jump: partition.clock_jump(),
+        reserved_bytes: partition.reserved.bytes,
+        reserved_objects: partition.reserved.objects,
     })
 }
 
@@ -232,7 +234,7 @@ impl Node {
         let reads = Arc::new(reads);
         let mut pending = Vec::new();
         for id in &request.partitions {
-            pending.push(self.view_to_serve(PartitionId(*id), request.confirmed));
+            pending.push(self.view_to_serve(PartitionId(*id), &request, &reads));
         }
 
         let mut views: Vec<View> = Vec::new();
@@ -277,17 +279,46 @@ impl Node {
     }
 
     /// `None` if this node has no working replica of the partition, or that replica cannot catch up in time.
-    async fn view_to_serve(&self, id: PartitionId, must_catch_up: bool) -> Option<PartitionView> {
+    async fn view_to_serve(
+        &self,
+        id: PartitionId,
+        request: &v1::ReadPartitionsRequest,
+        reads: &[PartitionRead],
+    ) -> Option<PartitionView> {
+        if request.only_led {
+            return self.leader_view(id, reads).await;
+        }
         let partition = self.partitions.get(&id)?;
         if !partition.is_serving() || !partition.has_leader() {
             return None;
         }
-        if must_catch_up {
+        if request.confirmed {
             let Ok(Ok(())) = timeout(CATCH_UP_TIMEOUT, self.catch_up(partition)).await else {
                 return None;
             };
         }
         let view = PartitionView::of_replica(partition, self.now());
+        view.has_state().then_some(view)
+    }
+
+    /// The view for [`Freshness::Leader`](super::Freshness::Leader). `None` unless this node leads the partition.
+    pub(super) async fn leader_view(
+        &self,
+        id: PartitionId,
+        reads: &[PartitionRead],
+    ) -> Option<PartitionView> {
+        let partition = self.partitions.get(&id)?;
+        // The reservations are read before the state, so that each write counts in at least one of them.
+        let reserved = reads.iter().find_map(|read| match read {
+            PartitionRead::Usage(account) => Some(self.ledgers.reserved(account, id)),
+            _ => None,
+        });
+        // No other node can be elected within the age of a recent view.
+        if partition.recent_view().is_none() {
+            timeout(CATCH_UP_TIMEOUT, partition.read_index()).await.ok()?.ok()?;
+        }
+        let mut view = PartitionView::of_replica(partition, self.now());
+        view.reserved = reserved.unwrap_or_default();
         view.has_state().then_some(view)
     }
 }

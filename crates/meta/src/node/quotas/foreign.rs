@@ -151,7 +151,7 @@ impl Node {
     }
 
     async fn read_quota_in_time(&self, account: &AccountName) -> Result<Option<Quota>, Error> {
-        let quota = timeout(TIMEOUT, self.read_quota(account, Freshness::Local)).await;
+        let quota = timeout(TIMEOUT, self.read_quota(account)).await;
         quota.map_err(|_| self.silent_set(account))?
     }
 
@@ -161,22 +161,18 @@ impl Node {
         match self.data_partition_ids().into_iter().find_map(|id| self.absent_set(id)) {
             Some(set) => set_stays_down(&failure, set),
             None => Error::unavailable(format!(
-                "{failure}, because a replica set did not respond in time: try again, and see \
+                "{failure}, because a metadata node did not respond in time: try again, and see \
                  `cairn member list`"
             )),
         }
     }
 
     /// Reads a quota from its partition, and caches the result.
-    pub(super) async fn read_quota(
-        &self,
-        account: &AccountName,
-        freshness: Freshness,
-    ) -> Result<Option<Quota>, Error> {
+    async fn read_quota(&self, account: &AccountName) -> Result<Option<Quota>, Error> {
         let asked_at = Instant::now();
         let id = self.partition_id(account.slot())?;
         let reads = [PartitionRead::Account(account.clone())];
-        let partition = self.read_partition(id, &reads, freshness).await?;
+        let partition = self.read_partition(id, &reads, Freshness::Local).await?;
         let quota = read::account_quota(&*partition.view, account).map_err(internal_error)?;
         self.ledgers.foreign_quotas.insert(account, quota, asked_at);
         Ok(quota)

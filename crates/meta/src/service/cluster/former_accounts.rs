@@ -40,7 +40,7 @@ impl Services {
     }
 
     async fn scan_and_suspend(&self) -> Result<(), RequestError> {
-        self.node.catch_up_data(|_| true).await?;
+        self.node.catch_up_data().await?;
         let mut accounts = Accounts::new();
         for partition in self.node.data_partitions() {
             let mut next = Some(GrantScan::START);

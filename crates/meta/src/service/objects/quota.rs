@@ -1,12 +1,11 @@
 //! Quota checks for writes: an early one before the data is sent, and the account's quota at the commit.
 //!
 //! An account's containers are spread over partitions. Its usage is `here`, in the partition of the write, plus
-//! `elsewhere`. A *reservation* keeps this node's other writes from invalidating `elsewhere` while a write is in
-//! flight.
+//! `elsewhere`. A *reservation* keeps other writes from invalidating `elsewhere` while a write is in flight.
 
 use crate::{
     consensus::partition::{Partition, RequestError, unknown_outcome},
-    node::quotas::QuotaState,
+    node::{foreign::Freshness, quotas::QuotaState},
     service::{Services, auth::rights::RequestChecks},
 };
 use kvstore::Read;
@@ -38,12 +37,13 @@ pub(crate) fn quota_account<T: RequestChecks>(request: &Request<T>) -> Option<Ac
 }
 
 impl Services {
-    async fn account_and_quota(
+    /// The account, if it has a quota.
+    async fn limited_account(
         &self,
         quota_account: Option<AccountName>,
-    ) -> Result<Option<(AccountName, Quota)>, RequestError> {
+    ) -> Result<Option<AccountName>, RequestError> {
         let Some(account) = quota_account else { return Ok(None) };
-        Ok(self.node.account_quota(&account).await?.map(|quota| (account, quota)))
+        Ok(self.node.account_quota(&account).await?.map(|_| account))
     }
 
     /// Proposes a write under the quota of `quota_account`. The state machine rejects a write that exceeds it, so that
@@ -61,15 +61,13 @@ impl Services {
             return self.propose(partition, request_id, command).await;
         };
         let started = Instant::now();
-        let Some(quota) = self.node.account_quota(&account).await? else {
+        if self.node.account_quota(&account).await?.is_none() {
             return self.propose(partition, request_id, command).await;
-        };
+        }
         partition.check_is_leader()?;
-        let (reservation, QuotaState { quota, elsewhere, .. }) =
-            Box::pin(self.node.reserve_quota((&account, quota), partition, growth, started))
-                .await?;
-        // Near the limit, `reserve_quota` reads the quota again from up-to-date replicas. It may have been removed
-        // since.
+        let (turn, reservation, QuotaState { quota, elsewhere, .. }) =
+            Box::pin(self.node.reserve_quota(&account, partition, growth, started)).await?;
+        // `reserve_quota` reads the quota again, from the leader. It may have been removed since.
         let Some(quota) = quota else {
             return self.propose(partition, request_id, command).await;
         };
@@ -79,8 +77,15 @@ impl Services {
         let request_id = request_id.to_vec();
         // A caller that disconnects must not release the reservation while its command is in flight.
         let proposing = tokio::spawn(async move {
-            let _reservation = reservation;
-            services.propose(&partition, &request_id, command).await
+            let _turn = turn;
+            let result = services.propose(&partition, &request_id, command).await;
+            let has_timed_out = matches!(&result, Err(RequestError::Failed(error)) if error.kind == ErrorKind::Indeterminate);
+            if has_timed_out {
+                tokio::spawn(reservation.keep_until_applied(partition));
+            } else {
+                drop(reservation);
+            }
+            result
         });
         proposing.await.map_err(|_| unknown_outcome("the metadata node is stopping"))?
     }
@@ -99,12 +104,12 @@ impl Services {
         // replaces.
         let is_first_call = message.blob.is_empty();
         let mut container_quota = None;
-        let mut account_quota = None;
+        let mut account = None;
         if is_first_call {
             container_quota = Quota::of(&container.properties, Quota::CONTAINER_PROPERTIES);
-            account_quota = self.account_and_quota(quota_account).await?;
+            account = self.limited_account(quota_account).await?;
         }
-        if container.quota.is_none() && container_quota.is_none() && account_quota.is_none() {
+        if container.quota.is_none() && container_quota.is_none() && account.is_none() {
             return Ok(None);
         }
         let (freed, is_new) = replaced_usage(view, container, message, self.node.date())?;
@@ -128,17 +133,18 @@ impl Services {
             let used = Usage { bytes: used_bytes, objects: container.live_objects };
             room = room.min(check(quota, Subject::Container, &container.name, used)?);
         }
-        if let Some((account, quota)) = account_quota {
+        if let Some(account) = account {
             let check_account = |state: QuotaState| match state.quota {
                 Some(quota) => {
                     check(quota, Subject::Account, &account, state.here + state.elsewhere)
                 }
                 None => Ok(u64::MAX),
             };
-            let mut state = self.node.quota_state(&account, Some(quota), partition).await?;
+            let mut state = self.node.quota_state(&account, partition, Freshness::Local).await?;
             if check_account(state).is_err() {
-                // A replica may not have applied an acknowledged deletion or a new quota yet, so catch up and check again.
-                state = Box::pin(self.node.confirmed_quota_state(&account, partition)).await?;
+                // A replica may not have applied an acknowledged deletion or a new quota yet, so ask the leaders.
+                state =
+                    Box::pin(self.node.quota_state(&account, partition, Freshness::Leader)).await?;
             }
             room = room.min(check_account(state)?);
         }

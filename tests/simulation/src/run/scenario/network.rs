@@ -35,8 +35,7 @@ impl ScenarioRunner<'_, '_> {
         let (before, after) = self.ask_operator("a full quota", async move |worker| {
             worker.fill_quota(partitions).await
         })?;
-        let nodes = self.cluster.metas().len() as u64;
-        self.cluster.context.observer.report(Invariant::Quota, quota::check(before, after, nodes));
+        self.cluster.context.observer.report(Invariant::Quota, quota::check(before, after));
         self.stop_a_host()
     }
 

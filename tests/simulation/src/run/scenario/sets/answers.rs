@@ -1,6 +1,6 @@
 //! The variants that check answers which depend on both sets.
 
-use super::{DoneCounter, SECOND_SET, SET_SIZE, SetsRunner};
+use super::{DoneCounter, SECOND_SET, SetsRunner};
 use crate::{
     invariant::{Invariant, health_tolerance::Chunk, quota, spare_voters},
     layouts::Layouts,
@@ -63,7 +63,7 @@ impl SetsRunner<'_, '_, '_> {
         let (before, after) = self.runner.ask_operator("a full quota", async move |worker| {
             worker.fill_quota(partitions).await
         })?;
-        self.report(Invariant::Quota, quota::check(before, after, 2 * SET_SIZE as u64));
+        self.report(Invariant::Quota, quota::check(before, after));
         Ok(())
     }
 
