@@ -68,6 +68,11 @@ def test_etags_and_checksums_reveal_nothing_without_the_customers_key(store, s3,
     encoded = {"SSECustomerKey": b64(b"a" * 32), "SSECustomerKeyMD5": b64(bytes.fromhex(md5(b"a" * 32)))}
     assert "ChecksumCRC32" in key.list_parts(UploadId=upload.id, **mine | encoded)["Parts"][0]
     assert upload.complete(**mine)["ETag"] != etag(b"abc")
+    assert "ChecksumCRC32" in key.head_object(ChecksumMode="ENABLED", **mine)
+    assert "checksum" not in store.json("object", "show", bucket, "key", "--account", "main")
+    key.put_object(Key="plain", Body=b"abc", ChecksumAlgorithm="CRC32")
+    listed = store.rows("object", "list", bucket, "--account", "main")
+    assert [row["name"] for row in listed if "checksum" in row] == ["plain"]
 
 
 def test_a_customers_key_needs_tls(key):

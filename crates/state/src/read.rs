@@ -70,9 +70,9 @@ pub use job::{
 pub use members::{invalid_token, members, set_layout, token};
 pub(crate) use object::extents_of;
 pub use object::{
-    ExtentOutline, VersionOutline, apply_earlier_attributes, blob_owner, data_modified, find_chunk,
-    has_mirror_hash, has_tombstone, list_extents, locate, locate_any, locate_without_parts,
-    metachunks, overhead, referenced_bytes, resolve_content, show_object,
+    ExtentOutline, VersionOutline, apply_earlier_attributes, blob_owner, data_modified, encryption,
+    find_chunk, has_mirror_hash, has_tombstone, list_extents, locate, locate_any,
+    locate_without_parts, metachunks, overhead, referenced_bytes, resolve_content, show_object,
 };
 pub use reconcile::{
     ChunkVerdict, ListedChunks, ReconcileResult, StrayChunk, find_metachunk, is_abandoned, judge,

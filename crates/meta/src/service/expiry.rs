@@ -4,7 +4,7 @@
 //! A client sends each attempt with an expiry, by its estimate of the node's clock. After that time, the attempt's
 //! command no longer enters the log.
 
-use super::{Services, scan_ahead::scan_ahead, sender::Sender};
+use super::{Services, auth::rights::is_daemon, scan_ahead::scan_ahead, sender::Sender};
 use crate::consensus::partition::{Partition, RequestError};
 use model::{Error, RequestId};
 use proto::{ATTEMPT_LIFETIME, CLOCK_TRAILER, EXPIRES_HEADER};
@@ -24,7 +24,13 @@ impl Services {
         let header = request.metadata().get(EXPIRES_HEADER);
         let expires = header.and_then(|value| value.to_str().ok()?.parse().ok());
         let accepts_recent = request.metadata().contains_key(proto::RECENT_READ_HEADER);
-        Self { node: self.node.clone(), expires, accepts_recent, sender: Sender::of(request) }
+        Self {
+            node: self.node.clone(),
+            expires,
+            accepts_recent,
+            sender: Sender::of(request),
+            serves_user: !is_daemon(request),
+        }
     }
 
     /// Adds the node's clock to an error, so that the client can correct the expiry of its next attempt.

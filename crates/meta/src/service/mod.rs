@@ -40,11 +40,19 @@ pub struct Services {
     accepts_recent: bool,
     /// The sender of that call.
     sender: Sender,
+    /// Whether that call has a user's token, and not the cluster's secret.
+    serves_user: bool,
 }
 
 impl Services {
     pub(crate) fn new(node: Node) -> Self {
-        Self { node, expires: None, accepts_recent: false, sender: Sender::Unknown }
+        Self {
+            node,
+            expires: None,
+            accepts_recent: false,
+            sender: Sender::Unknown,
+            serves_user: false,
+        }
     }
 
     /// The routes of all services of a node.

@@ -18,8 +18,9 @@ use crate::{
 };
 use kvstore::Read;
 use model::{
-    BlobId, Body, ChunkName, ContainerId, ContentId, Error, ErrorKind, Lookup, Metachunk, Method,
-    Object, ObjectEntry, ObjectName, PolicyName, Properties, Subject, Version, VolumeId, Which,
+    BlobId, Body, ChunkName, ContainerId, ContentId, Encryption, Error, ErrorKind, Lookup,
+    Metachunk, Method, Object, ObjectEntry, ObjectName, PolicyName, Properties, Subject, Version,
+    VolumeId, Which,
 };
 use std::borrow::Cow;
 
@@ -161,6 +162,18 @@ pub fn show_object(
         object.method = pack::read(view, pack)?.map(|pack| pack.extent.method);
     }
     Ok(object)
+}
+
+/// The sealed data key of a version, if it is encrypted.
+pub fn encryption(
+    view: &dyn Read,
+    container: &ContainerId,
+    name: &ObjectName,
+    version: Version,
+) -> Result<Option<Encryption>, Failure> {
+    let key = properties::object_key(container, name, version);
+    let Some(value) = view.get(key.as_bytes()).map_err(Fatal::from)? else { return Ok(None) };
+    Ok(metadata::decode_access(key.as_bytes(), &value)?.encryption)
 }
 
 /// A version with its properties and its extents, but not their metachunks.

@@ -57,10 +57,14 @@ pub async fn complete(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     Err(Code::ConditionalRequestConflict.because(text).into())
 }
 
+fn has_customer_key(call: &S3Call) -> bool {
+    CUSTOMER_KEY_HEADERS.into_iter().any(|name| call.headers.contains_key(name))
+}
+
 /// As on AWS, the SSE-C key may be omitted unless the upload has a checksum algorithm.
 fn check_customer_key(call: &S3Call, upload: &Upload) -> Result<()> {
     let is_needed = upload.description.checksum.is_some() && !upload.completed;
-    if is_needed || CUSTOMER_KEY_HEADERS.into_iter().any(|name| call.headers.contains_key(name)) {
+    if is_needed || has_customer_key(call) {
         data_keys::open_sse_c(call, upload.protection.encryption.as_ref(), CUSTOMER_KEY_HEADERS)?;
     }
     Ok(())
@@ -98,7 +102,10 @@ fn completed_response(
     xml.text("Location", format_args!("{}/{path}", call.bucket_url(bucket.name())));
     xml.text("Bucket", bucket.name()).text("Key", lossy(key.as_str()));
     xml.text("ETag", fields::quoted(&completion.etag));
-    let checksum = completion.checksum.as_ref();
+    // A checksum of the plaintext would confirm a guess of the data.
+    let lacks_key = data_keys::uses_customer_key(upload.protection.encryption.as_ref())
+        && !has_customer_key(call);
+    let checksum = completion.checksum.as_ref().filter(|_| !lacks_key);
     fields::write_checksum(&mut xml, checksum, Some(completion.parts.len() as u32));
     xml.optional("ChecksumType", checksum.map(s3::checksum::kind));
     Ok(response::with_headers(response::xml(xml.finish()), headers))

@@ -371,14 +371,15 @@ impl Services {
         }
         let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
         self.check_not_replaced(&*view, &id)?;
-        if !message.writers {
-            return Ok(state::read::list_objects(&*view, &id, &query)?.into());
-        }
-        let page = state::read::list_objects_with_writers(&*view, &id, &query)?;
-        let mut response = v1::ListObjectsResponse::from(page);
+        let mut response: v1::ListObjectsResponse = if message.writers {
+            state::read::list_objects_with_writers(&*view, &id, &query)?.into()
+        } else {
+            state::read::list_objects(&*view, &id, &query)?.into()
+        };
+        self.hide_listed_checksums(&*view, &id, &mut response)?;
         // A bucket policy may confine the caller to current versions, to one folder or to a prefix. So only a listing
         // of all versions in all folders shows the irreversible changes, and it names no object outside its prefix.
-        if query.versions && query.delimiter.is_empty() {
+        if message.writers && query.versions && query.delimiter.is_empty() {
             for change in state::read::irreversible_changes(&*view, &id)? {
                 let object = change.object.as_ref().map(|name| name.as_str().to_owned());
                 response.irreversible_changes.push(v1::IrreversibleChange {

@@ -69,8 +69,10 @@ impl Services {
         let job = JobId::try_from(&message.job[..])?;
         let query = ListQuery::try_from(message.query.unwrap_or_default())?;
         let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
-        let listing = state::read::list_snapshot_target(&*view, &id, &job, &query);
-        Ok(listing?.into())
+        let mut response: v1::ListObjectsResponse =
+            state::read::list_snapshot_target(&*view, &id, &job, &query)?.into();
+        self.hide_listed_checksums(&*view, &id, &mut response)?;
+        Ok(response)
     }
 
     pub(crate) async fn import_version(

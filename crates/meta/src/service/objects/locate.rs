@@ -46,6 +46,7 @@ impl Services {
             )?,
             None => false,
         };
+        self.hide_checksum(&mut object);
         let entry = &object.entry;
         let data_modified = if entry.modified == entry.created {
             None
@@ -91,7 +92,8 @@ impl Services {
                 self.check_not_replaced(&*view, &id)?;
                 find_version(&*view, &id, &name, &message)
             };
-            let FoundVersion { object, small_source, overhead } = result?;
+            let FoundVersion { mut object, small_source, overhead } = result?;
+            self.hide_checksum(&mut object);
             let Some(source) = small_source else {
                 return Ok(self.response_with_chunks(object, overhead)?);
             };

@@ -1,6 +1,7 @@
 //! Handlers for objects: uploads, reads, updates and deletes.
 
 pub(crate) mod archive;
+mod checksums;
 pub(crate) mod commit;
 pub(crate) mod data;
 mod data_keys;

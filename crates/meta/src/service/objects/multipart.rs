@@ -172,9 +172,10 @@ impl Services {
         let UploadTarget { partition, container, object, upload } =
             self.upload_target(message.upload)?;
         let view = partition.linearizable_view().await?;
-        let page =
-            read::list_parts(&*view, &container, &object, &upload, message.after, message.limit);
-        Ok(page?.into())
+        let mut page =
+            read::list_parts(&*view, &container, &object, &upload, message.after, message.limit)?;
+        self.hide_part_checksums(&mut page);
+        Ok(page.into())
     }
 
     pub(crate) async fn list_uploads(
@@ -201,6 +202,7 @@ impl Services {
         self.check_not_replaced(&*view, &container)?;
         let mut parts =
             read::locate_parts(&*view, &container, &object, &upload, requested.clone())?;
+        self.hide_located_checksums(&*view, (&container, &object, &upload), &mut parts)?;
         if !message.tables {
             parts.iter_mut().for_each(|located| located.extent = None);
         }
