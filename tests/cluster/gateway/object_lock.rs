@@ -59,10 +59,20 @@ fn no_request_removes_or_changes_a_locked_version() {
     gateway.assert_response(("DELETE", "v/retained", "", ""), 204, "");
     gateway.assert_response(("GET", &retained, "", ""), 200, "kept");
 
-    // A locked manifest keeps its segments, which have no lock.
+    // A manifest is locked only if its segments are.
     gateway.put("c/segment", b"whole");
+    let unprotected = r#"[{"path": "c/segment"}]"#;
+    gateway.assert_response(
+        ("PUT", "v/large?multipart-manifest=put", "", unprotected),
+        409,
+        "c/segment",
+    );
+    gateway.assert_response(("PUT", "v/large", "x-object-manifest: v/seg\r\n", ""), 409, "static");
+    gateway.put("v/segment", b"whole");
     let large =
-        gateway.put_version("v/large?multipart-manifest=put", "", br#"[{"path": "c/segment"}]"#);
+        gateway.put_version("v/large?multipart-manifest=put", "", br#"[{"path": "v/segment"}]"#);
+    let refused = gateway.command("object lock v large --legal-hold");
+    assert!(refused.stderr.contains("lock the copy"), "{}", refused.stderr);
     gateway.put("c/outer?multipart-manifest=put", br#"[{"path": "v/large"}]"#);
     for path in ["v/large?".to_owned(), format!("{large}&")] {
         gateway.assert_response(

@@ -31,6 +31,8 @@ pub struct ObjectUpload {
     pub description: Description,
     /// The expiry, in seconds since 1970.
     pub delete_at: Option<u64>,
+    /// The lock. An empty one stands for the container's default retention.
+    pub lock: Lock,
     /// The precondition.
     pub condition: Option<Condition>,
 }
@@ -64,11 +66,12 @@ pub async fn store(
     address: VersionAddress<'_>,
     upload: ObjectUpload,
 ) -> Result<Stored, Error> {
-    let ObjectUpload { source, length, etag, description, delete_at, condition } = upload;
+    let ObjectUpload { source, length, etag, description, delete_at, lock, condition } = upload;
     let context =
         ChangeContext { conditions: Vec::from_iter(condition), ..ChangeContext::default() };
     let key = access.gateway.default_key(container, Some(address.object)).await?;
-    let draft = VersionDraft { description, delete_at, key, context, ..VersionDraft::default() };
+    let draft =
+        VersionDraft { description, delete_at, lock, key, context, ..VersionDraft::default() };
     write(access, container, address, draft, (source, length), data_stream::expect_md5(etag)).await
 }
 

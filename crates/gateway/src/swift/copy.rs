@@ -24,7 +24,7 @@ use crate::{
         call::SwiftCall,
         error::{SwiftError, SwiftResult},
         expiry,
-        large::{slo, symlink},
+        large::{retention, slo, symlink},
         metadata,
         object_headers::of_object,
         path::{SwiftAccount, SwiftTarget, container_and_object},
@@ -155,6 +155,7 @@ async fn run_copy(call: &SwiftCall, from: FullObjectName) -> SwiftResult {
     }
     let destination = call.container_for_write().await?;
     let description = metadata_of_copy(call, &resolved)?;
+    retention::check_dynamic(call, &description).await?;
     let delete_at = match expiry::from_headers(&call.headers, call.now())? {
         Some(at) => Some(at),
         None if call.header("x-fresh-metadata").is_some_and(is_true) => None,

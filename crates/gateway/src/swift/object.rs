@@ -17,7 +17,7 @@ use crate::{
         copy,
         error::{SwiftError, SwiftResult},
         expiry,
-        large::{dlo, slo, slo_deletion, symlink},
+        large::{dlo, retention, slo, slo_deletion, symlink},
         metadata,
         object_headers::{
             declared_length, expected_etag, metadata_of_upload, of_resolved, precondition,
@@ -182,11 +182,13 @@ async fn put(call: &mut SwiftCall, access: &ClusterAccess) -> SwiftResult {
     let upload = ObjectUpload {
         description: metadata_of_upload(&call.headers, call.object()?)?,
         delete_at: expiry::from_headers(&call.headers, call.now())?,
+        lock: client::Lock::default(),
         condition: precondition(call, access).await?,
         etag: expected_etag(call)?,
         length: bytes,
         source: call.body.source(),
     };
+    retention::check_dynamic(call, &upload.description).await?;
     store(call, access, &container, upload).await
 }
 

@@ -180,8 +180,15 @@ pub async fn store(
     request.count_transfer(&container.account, &container.name, Some(name));
     request.wait_for_rate_limit(&container.account, Some(&container.name)).await?;
     let (description, condition) = (new_metadata(name), (!replaces).then_some(Condition::Absent));
-    let upload =
-        ObjectUpload { source, length: bytes, etag: None, description, delete_at: None, condition };
+    let upload = ObjectUpload {
+        source,
+        length: bytes,
+        etag: None,
+        description,
+        delete_at: None,
+        lock: client::Lock::default(),
+        condition,
+    };
     let stored =
         Box::pin(write::store(&access, container, current_address(container, name), upload)).await;
     audited(

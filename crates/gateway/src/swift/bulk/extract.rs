@@ -173,6 +173,7 @@ impl<'a> ArchiveExtractor<'a> {
             etag: None,
             description: metadata_of_upload(&headers, &names.object)?,
             delete_at: expiry::from_headers(&headers, call.now())?,
+            lock: client::Lock::default(),
             condition: None,
         };
         let stored = write::store(&access, &container, names.address(), upload).await?;

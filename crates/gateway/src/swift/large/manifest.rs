@@ -195,6 +195,10 @@ pub struct SegmentInfo {
     pub modified: u64,
     /// Whether it is a manifest itself.
     pub is_manifest: bool,
+    /// Its retention. A symlink has none, because it can be pointed at other data.
+    pub retention: Option<model::Retention>,
+    /// Its creation time, in seconds since 1970.
+    pub created: u64,
 }
 
 /// Validates a segment against its object. Returns the manifest entry and its length, or all errors.
@@ -338,6 +342,8 @@ mod tests {
             mime_type: "text/plain".into(),
             modified: 0,
             is_manifest: false,
+            retention: None,
+            created: 0,
         };
         let spec = |size, etag: Option<&str>, range| SegmentSpec::Object {
             path: "c/a".into(),

@@ -3,6 +3,7 @@
 pub mod dlo;
 mod json_list;
 pub mod manifest;
+pub mod retention;
 pub mod slo;
 pub mod slo_deletion;
 pub mod symlink;

@@ -18,7 +18,10 @@ use crate::{
         call::SwiftCall,
         error::{SwiftError, SwiftResult},
         expiry,
-        large::manifest::{SegmentInfo, SegmentSpec, etag, object_entry, parse, segment_path},
+        large::{
+            manifest::{SegmentInfo, SegmentSpec, etag, object_entry, parse, segment_path},
+            retention,
+        },
         limits,
         listing::ListingFormat,
         object_headers::{IS_MANIFEST, declared_length, metadata_of_upload, precondition},
@@ -27,7 +30,7 @@ use crate::{
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
-use client::{Description, Notes};
+use client::{Description, Lock, Notes};
 use futures::{FutureExt, StreamExt};
 use http::{HeaderMap, StatusCode};
 use md5::{Digest, Md5};
@@ -188,7 +191,7 @@ async fn store(
 ) -> Result<ManifestResponse, ManifestError> {
     let container = call.container_for_write().await?;
     let condition = precondition(call, access).await?;
-    let (entries, size) = validate_segments(call, &access.reader, segments).await?;
+    let (entries, size, lock) = validate_segments(call, &access.reader, segments).await?;
     let etag = etag(&entries);
     if call.header("etag").is_some_and(|expected| expected.trim_matches('"') != etag) {
         return Err(SwiftError::new(StatusCode::UNPROCESSABLE_ENTITY).into());
@@ -204,6 +207,7 @@ async fn store(
         etag: None,
         description,
         delete_at,
+        lock,
         condition,
     };
     let mut stored = upload::store(call, access, &container, upload).await?;
@@ -228,15 +232,17 @@ async fn look_up_segment(
         mime_type: resolved.object.description.media_type.clone(),
         modified: resolved.data.modified,
         is_manifest: SloSummary::of(&resolved.object).is_some(),
+        retention: resolved.object.entry.lock.retention.filter(|_| !resolved.via_symlink),
+        created: resolved.object.entry.created / 1_000_000,
     })
 }
 
-/// Validates all segments, and returns the manifest's entries and their total size.
+/// Validates all segments, and returns the manifest's entries, their total size, and the manifest's lock.
 async fn validate_segments(
     call: &SwiftCall,
     reader: &ResolvingReader,
     segments: Vec<SegmentSpec>,
-) -> Result<(Vec<SloEntry>, u64), ManifestError> {
+) -> Result<(Vec<SloEntry>, u64, Lock), ManifestError> {
     let manifest = call.address()?.full_name();
     let mut paths: Vec<String> = segments
         .iter()
@@ -281,10 +287,17 @@ async fn validate_segments(
             Err(reasons) => errors.extend(reasons.into_iter().map(|reason| (escape(path), reason))),
         }
     }
-    match errors.is_empty() {
-        true => Ok((entries, size)),
-        false => Err(ManifestError::Segments(errors)),
+    if !errors.is_empty() {
+        return Err(ManifestError::Segments(errors));
     }
+    let Some(default) = retention::default_of(call).await? else {
+        return Ok((entries, size, Lock::default()));
+    };
+    let retentions = infos.iter().filter_map(|(path, info)| {
+        let info = info.as_ref().ok()?;
+        Some((path.as_str(), info.retention, info.created))
+    });
+    Ok((entries, size, retention::manifest_lock(default, retentions, call.now())?))
 }
 
 /// The body for `?multipart-manifest=get`: the stored manifest or, with `format=raw`, its upload form.

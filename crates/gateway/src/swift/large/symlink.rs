@@ -166,6 +166,7 @@ pub async fn put(call: &mut SwiftCall, access: &ClusterAccess) -> SwiftResult {
         etag: None,
         description,
         delete_at: expiry::from_headers(&call.headers, call.now())?,
+        lock: client::Lock::default(),
         condition: precondition(call, access).await?,
     };
     upload::store(call, access, &container, upload).await

@@ -5,12 +5,13 @@ use crate::{
     consensus::partition::RequestError,
     service::{Services, parse_container},
 };
-use model::{AccountName, Version};
+use kvstore::Read;
+use model::{AccountName, Error, Lookup, Version, redirects_of};
 use proto::{
     convert::{conditions_from, grants_from, retention_change_from, rules_from, which_from},
     v1,
 };
-use state::{Command, DescribeObject, LockObject, MakeCurrent};
+use state::{Command, DescribeObject, LockObject, MakeCurrent, read};
 
 impl Services {
     pub(crate) async fn make_current(
@@ -57,7 +58,7 @@ impl Services {
     ) -> Result<v1::CommitResponse, RequestError> {
         let (_, _, container) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&container)?;
-        let command = Command::LockObject(LockObject {
+        let command = LockObject {
             container,
             object: message.object.parse()?,
             conditions: conditions_from(message.conditions)?,
@@ -65,7 +66,25 @@ impl Services {
             retention: retention_change_from(message.retention)?,
             hold: message.hold,
             bypass: message.bypass,
-        });
+        };
+        if command.hold == Some(true) || command.retention.flatten().is_some() {
+            check_has_own_data(&*partition.linearizable_view().await?, &command)?;
+        }
+        let command = Command::LockObject(command);
         commit_response(self.propose(partition, &message.request_id, command).await?)
     }
+}
+
+/// Rejects locking a Swift manifest or symlink. The command itself reports a missing version.
+fn check_has_own_data(view: &dyn Read, command: &LockObject) -> Result<(), Error> {
+    let lookup = Lookup { which: command.which, ..Lookup::from(None::<Version>) };
+    let found = read::show_object(view, &command.container, &command.object, lookup);
+    if found.is_ok_and(|object| !redirects_of(&object.properties).is_empty()) {
+        return Err(Error::invalid(format!(
+            "{} is a Swift large object or symlink, and a lock would not protect the objects that hold \
+             its data: copy it through Swift or S3, which stores the data itself, and lock the copy",
+            command.object
+        )));
+    }
+    Ok(())
 }
