@@ -220,6 +220,10 @@ kinds! {
     /// The console logins of a user or IAM role that have ended before their expiry.
     Logouts = 0xA8,
     ShareLink = 0xA9,
+    /// The number of share links of an account, a user or an IAM role.
+    ShareLinkCount = 0xAA,
+    /// The share links of an account, by their expiry.
+    ShareLinkExpiry = 0xAB,
     /// The earlier notification configurations of a container's queued events.
     FormerRules = 0xAC,
 }

@@ -115,6 +115,11 @@ fn one_user_cannot_take_all_links_of_an_account() {
     }
     assert_eq!(partition.expect_error_kind(put_link("a:s", "MORE", FUTURE)), ErrorKind::Conflict);
     partition.apply_ok(put_link("a:t", "OTHER", FUTURE));
+    // An ended link makes room, and so does an expired one.
+    partition.apply_ok(delete_link("LINK0"));
+    partition.apply_ok(put_link("a:s", "EXPIRED", 0));
+    partition.apply_ok(put_link("a:s", "MORE", FUTURE));
+    assert_eq!(partition.expect_error_kind(put_link("a:s", "LAST", FUTURE)), ErrorKind::Conflict);
 }
 
 #[test]

@@ -347,6 +347,7 @@ fn decode_as_every_record(key: &[u8], value: &[u8]) {
     let _ = kv::decode::<kv::admin::console::Logouts>(key, value);
     let _ = kv::decode::<kv::containers::event::FormerRules>(key, value);
     let _ = kv::decode::<kv::admin::console::ShareLinkRecord>(key, value);
+    let _ = kv::decode::<kv::admin::console::ShareLinkExpiry>(key, value);
     let _ = kv::decode::<kv::containers::irreversible::IrreversibleChanges>(key, value);
     let _ = kv::decode::<kv::containers::irreversible::ContainerDeletion>(key, value);
     let _ = kv::decode::<kv::admin::sets::SetRecord>(key, value);

@@ -5,7 +5,7 @@ use crate::{
     kv::{Record, RecordKey, RecordKind},
 };
 use model::{
-    AccountName, Hash, IdentityName,
+    AccessKeyId, AccountName, Hash, IdentityName,
     iam::{ConsoleLogin, ShareLink},
 };
 use serde::{Deserialize, Serialize};
@@ -24,7 +24,16 @@ pub(crate) struct Logouts {
 #[derive(Serialize, Deserialize)]
 pub(crate) struct ShareLinkRecord(pub(crate) ShareLink, pub(crate) Option<Reserved>);
 
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct ShareLinkCount(pub(crate) u64);
+
+/// An entry of the index by expiry: the link's principal and id.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct ShareLinkExpiry(pub(crate) IdentityName, pub(crate) AccessKeyId);
+
 impl Record for Logouts {}
+impl Record for ShareLinkCount {}
+impl Record for ShareLinkExpiry {}
 impl Record for ShareLinkRecord {}
 
 impl Logouts {
@@ -46,9 +55,21 @@ pub(crate) fn logouts_key(principal: &IdentityName) -> RecordKey {
     of_principal(RecordKind::Logouts, principal)
 }
 
-/// The key prefix of the links of all users and IAM roles in the account of `principal`.
-pub(crate) fn links_of_account(principal: &IdentityName) -> RecordKey {
-    of_account(RecordKind::ShareLink, principal)
+/// The keys of the counts of `principal`, and of its account.
+pub(crate) fn count_keys(principal: &IdentityName) -> [RecordKey; 2] {
+    let kind = RecordKind::ShareLinkCount;
+    [of_principal(kind, principal), of_account(kind, principal)]
+}
+
+/// The key prefix of the links that expire in one second, in the account of `principal`.
+pub(crate) fn expiring_at(principal: &IdentityName, second: u64) -> RecordKey {
+    of_account(RecordKind::ShareLinkExpiry, principal).u64(second)
+}
+
+pub(crate) fn expiry_key(link: &ShareLink) -> RecordKey {
+    let principal = &link.principal;
+    let key = expiring_at(principal, link.expires);
+    key.u8(principal.kind as u8).name(&principal.name).name(link.id.as_str())
 }
 
 pub(crate) fn links_of(principal: &IdentityName) -> RecordKey {

@@ -6,7 +6,7 @@ use crate::{
     error::ApplyError,
     kv::{
         self,
-        admin::console::{self, Logouts, ShareLinkRecord},
+        admin::console::{self, Logouts, ShareLinkCount, ShareLinkExpiry, ShareLinkRecord},
     },
     machine::ApplyContext,
     read,
@@ -54,28 +54,26 @@ pub(crate) fn put_link(
     if read::find_identity(&cx.txn, principal)?.is_none() {
         return Err(Reason::NoSuchIdentity { name: principal.clone() }.into());
     }
-    let now = cx.date().second().as_secs();
-    let stored: Vec<_> =
-        kv::scan(&cx.txn, &console::links_of_account(principal)).collect::<Result<_, _>>()?;
-    let mut of_account = 0;
-    let mut of_principal = 0;
-    for (key, value) in stored {
-        let ShareLinkRecord(other, _) = kv::decode(&key, &value)?;
-        if other.expires <= now {
-            cx.txn.delete(key);
-        } else {
-            of_account += 1;
-            of_principal += usize::from(other.principal == *principal);
+    let first = console::expiring_at(principal, 0);
+    let last = console::expiring_at(principal, cx.date().second().as_secs());
+    let expired: Vec<_> = kv::between(&cx.txn, &first, &last).collect::<Result<_, _>>()?;
+    for (key, value) in expired {
+        let ShareLinkExpiry(owner, id) = kv::decode(&key, &value)?;
+        remove_link(cx, &owner, &id)?;
+    }
+    remove_link(cx, principal, &link.id)?;
+    for (key, max) in console::count_keys(principal).into_iter().zip([MAX_LINKS, MAX_ACCOUNT_LINKS])
+    {
+        let ShareLinkCount(count) = kv::get(&cx.txn, key.as_bytes())?.unwrap_or_default();
+        if count >= max as u64 {
+            return Err(Reason::TooManyShareLinks { max }.into());
         }
-    }
-    if of_principal >= MAX_LINKS {
-        return Err(Reason::TooManyShareLinks { max: MAX_LINKS }.into());
-    }
-    if of_account >= MAX_ACCOUNT_LINKS {
-        return Err(Reason::TooManyShareLinks { max: MAX_ACCOUNT_LINKS }.into());
+        kv::put(&mut cx.txn, key, &ShareLinkCount(count + 1))?;
     }
     let key = console::link_key(principal, link.id.as_str());
     kv::put(&mut cx.txn, key, &ShareLinkRecord(link.clone(), None))?;
+    let entry = ShareLinkExpiry(principal.clone(), link.id.clone());
+    kv::put(&mut cx.txn, console::expiry_key(link), &entry)?;
     Ok(CommandResponse::Done)
 }
 
@@ -84,11 +82,30 @@ pub(crate) fn delete_link(
     principal: &IdentityName,
     id: &AccessKeyId,
 ) -> Result<CommandResponse, ApplyError> {
-    let key = console::link_key(principal, id.as_str());
-    if cx.has(key.as_bytes())? {
-        cx.txn.delete(key.into_bytes());
-    }
+    remove_link(cx, principal, id)?;
     Ok(CommandResponse::Done)
+}
+
+/// Removes a link, if it exists, together with its entry in the index and its share of the counts.
+fn remove_link(
+    cx: &mut ApplyContext,
+    principal: &IdentityName,
+    id: &AccessKeyId,
+) -> Result<(), Fatal> {
+    let key = console::link_key(principal, id.as_str());
+    let Some(ShareLinkRecord(link, _)) = kv::get(&cx.txn, key.as_bytes())? else { return Ok(()) };
+    cx.txn.delete(key.into_bytes());
+    cx.txn.delete(console::expiry_key(&link).into_bytes());
+    for key in console::count_keys(principal) {
+        let ShareLinkCount(mut count) = kv::get(&cx.txn, key.as_bytes())?.unwrap_or_default();
+        cx.txn.decrease("share_links", &mut count, 1);
+        if count == 0 {
+            cx.txn.delete(key.into_bytes());
+        } else {
+            kv::put(&mut cx.txn, key, &ShareLinkCount(count))?;
+        }
+    }
+    Ok(())
 }
 
 /// Removes the records of a user or IAM role whose logins and sessions have all ended.
@@ -96,11 +113,15 @@ pub(super) fn remove_all(cx: &mut ApplyContext, principal: &IdentityName) -> Res
     if cx.partition.feature_level < level::ENDED_LOGINS {
         return Ok(());
     }
-    for prefix in [console::logouts_key(principal), console::links_of(principal)] {
-        let stored: Vec<_> = kv::scan(&cx.txn, &prefix).collect::<Result<_, _>>()?;
-        for (key, _) in stored {
-            cx.txn.delete(key);
-        }
+    let logouts = console::logouts_key(principal);
+    if cx.has(logouts.as_bytes())? {
+        cx.txn.delete(logouts.into_bytes());
+    }
+    let links: Vec<_> =
+        kv::scan(&cx.txn, &console::links_of(principal)).collect::<Result<_, _>>()?;
+    for (key, value) in links {
+        let ShareLinkRecord(link, _) = kv::decode(&key, &value)?;
+        remove_link(cx, principal, &link.id)?;
     }
     Ok(())
 }
