@@ -85,7 +85,7 @@ class TemporaryServer:
 
     def log(self) -> str:
         """The log of all starts."""
-        return self.log_file.read_text(errors="replace")
+        return self.log_file.read_text(errors="replace") if self.log_file.exists() else ""
 
     def cairn(self, *arguments: object, code: int = 0, input: bytes = b"") -> bytes:
         """Runs the command line as the first operator. Returns stdout, or stderr if the expected `code` is not 0."""
@@ -106,7 +106,7 @@ class TemporaryServer:
 
     def faults(self) -> list[str]:
         """Returns the stopped server's panics, and its exit code if that is not 0."""
-        panics = re.findall(r".*panicked.*\n?.*", self.final_log)[:20]
+        panics = re.findall(r"(?m)^.*panicked.*\n?.*", self.final_log)[:20]
         return panics + ([f"the server exited with code {self.exit_code}"] if self.exit_code else [])
 
 

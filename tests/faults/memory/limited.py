@@ -3,7 +3,6 @@
 import contextlib
 import os
 import re
-import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -44,8 +43,6 @@ class LimitedStore(Store):
         del self.environment["CAIRN_PARTITIONS"]
 
     def start(self) -> None:
-        kind = subprocess.run(["stat", "-f", "-c", "%T", self.directory], capture_output=True, text=True).stdout
-        expect(kind.strip() != "tmpfs", "files in a tmpfs count as memory: set TMPDIR to a directory on a disk")
         binary, command = self.binary, self.command
         self.binary = "sh"
         self.command = ["-c", 'echo $$ > "$0" && exec "$@"', str(self.group / "cgroup.procs"), binary, *command]

@@ -6,7 +6,9 @@ retries, and the memory must return to the system afterwards.
 
 import argparse
 import signal
+import subprocess
 import sys
+import tempfile
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor, wait
@@ -70,6 +72,8 @@ def main() -> None:
         if not any(name.startswith(prefix) for name in KINDS):
             parser.error(f"no kind begins with {prefix}")
     names = [name for name in KINDS if name.startswith(tuple(arguments.kinds) or "")]
+    if subprocess.check_output(["stat", "-f", "-c", "%T", tempfile.gettempdir()], text=True).strip() == "tmpfs":
+        sys.exit("error: files in a tmpfs count as memory: set TMPDIR to a directory on a disk")
     signal.signal(signal.SIGTERM, terminate)
 
     with memory_cgroup(arguments.mib * MIB) as group, LimitedStore(group) as store:
