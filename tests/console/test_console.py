@@ -86,7 +86,7 @@ def test_a_tar_download_is_complete_or_aborted(server, container):
     server.cairn("object", "put", "-a", "a", container, "../up", "-", input=bytes(600_000))
     reader = ConsoleSession(server, "a:reader", container)
     with tarfile.open(fileobj=io.BytesIO(reader.post("tar?chosen=f").content)) as tar:
-        assert [(it.name, it.size) for it in tar] == [("up", 600_000), ("o", 10)]
+        assert [(it.name, it.size) for it in tar] == [("%../up", 600_000), ("o", 10)]
     with pytest.raises(requests.RequestException):
         reader.post("tar?chosen=f&chosen=omissing")
 

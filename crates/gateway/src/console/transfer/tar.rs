@@ -98,10 +98,12 @@ impl TarWriter {
         }
         let name = object.as_str();
         let is_directory = name.ends_with('/') && data.size == 0;
-        let path = safe_path(name.strip_prefix(prefix).unwrap_or(name));
-        if is_directory && path.is_none() {
-            return Ok(());
-        }
+        let relative = name.strip_prefix(prefix).unwrap_or(name);
+        let path = match relative.strip_suffix('/') {
+            Some(directory) if is_directory => safe_path(directory),
+            None if is_directory => return Ok(()),
+            _ => safe_path(relative),
+        };
         let mut header = Header::new_gnu();
         header.set_entry_type(if is_directory { EntryType::Directory } else { EntryType::Regular });
         header.set_mode(if is_directory { 0o755 } else { 0o644 });
@@ -114,16 +116,18 @@ impl TarWriter {
             .transpose()?;
         let bytes =
             StreamReader::new(stream::iter(data_stream).flatten().map_err(io::Error::other));
-        let path = path.unwrap_or_else(|| "_".to_owned());
         Box::pin(self.builder.append_data(&mut header, path, bytes)).await.map_err(write_error)
     }
 }
 
-/// Returns a path that cannot escape the directory in which the tar is unpacked; `None` if nothing remains of the name.
-fn safe_path(name: &str) -> Option<String> {
-    let segments: Vec<_> =
-        name.split('/').filter(|segment| !["", ".", ".."].contains(segment)).collect();
-    (!segments.is_empty()).then(|| segments.join("/"))
+/// Returns a path that cannot escape the directory in which the tar is unpacked, and that no other name gets. The
+/// segments `.`, `..` and the empty one get a leading `%`, and so do those that look like the result.
+fn safe_path(name: &str) -> String {
+    let escape = |segment: &str| match segment.trim_start_matches('%') {
+        "" | "." | ".." => format!("%{segment}"),
+        _ => segment.to_owned(),
+    };
+    name.split('/').map(escape).collect::<Vec<_>>().join("/")
 }
 
 #[cfg(test)]
@@ -131,11 +135,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_path_leaves_its_directory() {
-        for (name, path) in
-            [("a/b", Some("a/b")), ("/../a//./b/", Some("a/b")), ("..", None), ("..a", Some("..a"))]
-        {
-            assert_eq!(safe_path(name).as_deref(), path);
+    fn no_path_leaves_its_directory_or_replaces_another() {
+        for (name, path) in [
+            ("a/b", "a/b"),
+            ("/../a//./b/", "%/%../a/%/%./b/%"),
+            ("%..", "%%.."),
+            ("..a/%b", "..a/%b"),
+        ] {
+            assert_eq!(safe_path(name), path);
         }
     }
 }
