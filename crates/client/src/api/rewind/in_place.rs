@@ -6,12 +6,14 @@ use crate::{
 };
 use model::{
     AuthoredEntry, Container, Description, DescriptionChanges, ErrorKind, Grant, Object,
-    ObjectName, Tags, Version, Which,
+    ObjectName, Subject, Tags, Version, Which,
 };
 
 /// The change that gives a version its earlier tags, and removes the grants that were added since.
 pub(super) struct Reset {
     version: Version,
+    /// The tags and the ACL from which the change was computed.
+    expected: (Tags, Option<Vec<Grant>>),
     tags: Option<Tags>,
     grants: Option<Option<Vec<Grant>>>,
 }
@@ -23,15 +25,23 @@ impl Reset {
         let tags = has_other_tags.then(|| earlier.description.tags.clone());
         let grants = narrowed(present.grants.as_deref(), earlier.grants.as_deref());
         let is_needed = tags.is_some() || grants.is_some();
-        is_needed.then_some(Self { version: present.entry.version, tags, grants })
+        let expected = (present.description.tags.clone(), present.grants.clone());
+        is_needed.then_some(Self { version: present.entry.version, expected, tags, grants })
     }
 
+    /// Fails with [`Error::Precondition`] if the tags or the ACL have changed since they were read.
     pub(super) async fn apply(
         &self,
         client: &Client,
         container: &Container,
         name: &ObjectName,
     ) -> Result<(), Error> {
+        let show = client.show_object(&container.account, &container.name, name);
+        let present = show.version(self.version).await?;
+        if (present.description.tags, present.grants) != self.expected {
+            let text = "the tags or the ACL changed during the rewind";
+            return Err(model::Error::new(ErrorKind::Precondition, Subject::Object, text).into());
+        }
         let changes = DescriptionChanges { tags: self.tags.clone(), ..Default::default() };
         let mut reset =
             client.set_object_metadata(&container.account, &container.name, name, changes);

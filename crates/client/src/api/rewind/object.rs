@@ -28,8 +28,8 @@ const RESTORED_WITHOUT_ACL: &str = "its tags, ACL or metadata were changed since
     recorded: the rewind restores its data without an ACL, so check them by hand";
 const OLD_NOT_RECORDED: &str = "the tags, ACL or metadata of an old version were changed since then, and the earlier ones \
     were not recorded: check its versions by hand";
-const OLD_CHANGE_STAYS: &str =
-    "an old version keeps its changed tags or ACL: an operator must run the rewind again";
+const CHANGE_STAYS: &str =
+    "a version keeps its changed tags or ACL: an operator must run the rewind again";
 
 pub(super) enum Outcome {
     Unchanged,
@@ -98,7 +98,7 @@ impl ObjectRewind<'_> {
             }
             match reset.apply(self.client, self.container, name).await {
                 Ok(()) => {}
-                Err(Error::Denied(_)) => outcome = failed(name, OLD_CHANGE_STAYS),
+                Err(Error::Denied(_)) => outcome = failed(name, CHANGE_STAYS),
                 Err(error) => return Err(error),
             }
         }
@@ -221,12 +221,17 @@ impl ObjectRewind<'_> {
     async fn revert(&self, history: &History) -> Result<Outcome, Error> {
         let Some(by_key) = &history.by_key else { return Ok(Outcome::Unchanged) };
         // The resets come first, because the version to restore may be among theirs.
+        let mut is_denied = false;
         if self.applied {
             for reset in &by_key.resets {
-                reset.apply(self.client, self.container, &history.name).await?;
+                match reset.apply(self.client, self.container, &history.name).await {
+                    Err(Error::Denied(_)) => is_denied = true,
+                    result => result?,
+                }
             }
         }
         Ok(match self.revert_writes(history, by_key).await? {
+            _ if is_denied => failed(&history.name, CHANGE_STAYS),
             Outcome::Unchanged if !by_key.resets.is_empty() => Outcome::Restored { bytes: 0 },
             outcome => outcome,
         })
