@@ -117,7 +117,8 @@ class Life:
             self.carry_out(step)
             return is_healthy and not step
 
-        wait_until("status has no next step", is_done, pause=0.5)
+        # One step is to wait for up to two minutes, as for the chunks of a rebuild that has found no room.
+        wait_until("status has no next step", is_done, pause=0.5, seconds=TIMEOUT_SECONDS + 120)
 
     def carry_out(self, step):
         away = [path for path in self.disks.paths if path not in self.disks.mounted]
