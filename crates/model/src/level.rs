@@ -7,6 +7,9 @@
 /// The highest feature level that this build knows.
 pub const HIGHEST: u32 = 15;
 
+/// The lowest feature level at which a partition serves: that of the previous release. An older store is converted first.
+pub const FLOOR: u32 = 14;
+
 /// The feature level from which the metadata nodes apply the versioning rules, and write records of format 2.
 pub const VERSIONS: u32 = 2;
 
