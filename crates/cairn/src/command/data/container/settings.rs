@@ -169,9 +169,12 @@ async fn warn_of_old_versions(
     let shown = client.show_container(account, container).await;
     if shown.is_ok_and(|bucket| bucket.objects > bucket.live_objects) {
         output.warning(&format!(
-            "the old versions of bucket {container} stay, and take space, until `cairn bucket purge` \
-             deletes them. An overwrite or a deletion now destroys the current version; with \
-             --versioning paused, the versions that were written with versioning stay"
+            "the old versions of bucket {container} stay, and take space, until \
+             `cairn bucket purge {} -a {}` deletes them. An overwrite or a deletion now destroys the \
+             current version; with --versioning paused, the versions that were written with versioning \
+             stay",
+            shell_word(container.as_str()),
+            shell_word(account.as_str())
         ));
     }
 }
