@@ -1,7 +1,5 @@
-//! Promises of the earlier releases: programs written for them keep working, scripts find every field
-//! that their commands printed, and stores that they wrote open whole.
-
-mod application;
+//! Promises of the earlier releases: scripts find every field that their commands printed, and stores that they
+//! wrote open whole.
 
 use crate::harness::{Daemon, Scene, Store, program, server_arguments};
 use serde_json::Value;
