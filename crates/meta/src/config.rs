@@ -1,6 +1,6 @@
 //! The configuration of a metadata node.
 
-use model::{PartitionId, Policy, PolicyName, SetId};
+use model::{PartitionId, Policy, PolicyName, SetId, level};
 use s3::access::MAX_PARSED_POLICY_BYTES;
 use std::{fmt, path::PathBuf, sync::Arc, time::Duration};
 use transport::{InternerMemory, OlderCallers};
@@ -30,6 +30,8 @@ pub struct Config {
     pub takeover_after: Duration,
     /// The number of data partitions of a new cluster.
     pub partitions: u32,
+    /// The feature level of a new cluster. Tests of the upgrade from the previous release set [`level::FLOOR`].
+    pub first_level: u32,
     /// Additional policies of a new cluster. A policy with the name of a built-in one replaces it.
     pub policies: Vec<Policy>,
     /// The default storage policy of a new cluster.
@@ -114,6 +116,7 @@ impl Config {
             takeover_after: Duration::from_secs(10 * 60),
             address,
             partitions: Self::DEFAULT_PARTITIONS,
+            first_level: level::HIGHEST,
             policies: Vec::new(),
             default_policy,
             delete_grace: Duration::from_secs(15 * 60),
