@@ -78,10 +78,10 @@ impl Client {
 
     /// Returns a client that follows the semantics of S3 or Swift where they differ. Its reads and listings return only
     /// the versions and delete markers that are visible in that protocol, and each of these blocks the deletion of its
-    /// container. Its changes need feature level 2. Its `show_object` returns no chunk method for small objects.
+    /// container. Its `show_object` returns no chunk method for small objects.
     ///
-    /// Without rules, changes follow S3, and reads return every version and delete marker. Servers of release 0.1
-    /// ignore the rules in reads. Calls that cannot follow Swift's rules fail under them with [`Error::Invalid`]:
+    /// Without rules, changes follow S3, and reads return every version and delete marker. Calls that cannot follow
+    /// Swift's rules fail under them with [`Error::Invalid`]:
     /// appends, `delete_object` and `delete_objects` (see [`Client::remove_object`]), and setting an expiry with
     /// `update_object` (see [`Client::set_object_metadata`]).
     pub fn with_rules(&self, rules: Rules) -> Client {
@@ -281,7 +281,7 @@ impl ClientBuilder {
     ///
     /// The client then has at most the rights that the key has through S3, and only in its
     /// [default account](Client::default_account). It cannot administer users or the cluster. Temporary keys, which
-    /// have a session token, do not work. Needs feature level 14.
+    /// have a session token, do not work.
     pub fn login_with_access_key(
         mut self,
         id: impl Into<String>,

@@ -210,11 +210,6 @@ impl Error {
         }
     }
 
-    /// Whether the call needs a higher feature level, or a later release of the metadata nodes.
-    pub(crate) fn needs_level(&self) -> bool {
-        self.condition() == Some(ErrorCondition::NeedsLevel)
-    }
-
     /// For gateways and the command line: the condition that the message reports.
     #[doc(hidden)]
     pub fn condition(&self) -> Option<ErrorCondition> {

@@ -5,7 +5,7 @@ use crate::{
     rpc::metadata::{CallRoute, MetadataRpc, call},
 };
 use boxed::boxed;
-use model::{AccountName, Claim, Container, ContainerName, DocumentKind, level};
+use model::{AccountName, Claim, Container, ContainerName, DocumentKind};
 use proto::{
     convert::document_kind_to,
     v1::{self, buckets_client::BucketsClient},
@@ -49,14 +49,7 @@ impl Client {
                 kind: document_kind_to(kind),
                 document: document.clone(),
             };
-            let step = call!(
-                metadata,
-                route,
-                Write,
-                BucketsClient::put_document,
-                request,
-                level::BUCKET_CONFIGS
-            );
+            let step = call!(metadata, route, Write, BucketsClient::put_document, request);
             if step.await?.complete {
                 return Ok(());
             }
@@ -78,15 +71,7 @@ impl Client {
             kind: document_kind_to(kind),
         };
         let metadata = &self.inner.metadata;
-        let response = call!(
-            metadata,
-            route,
-            Read,
-            BucketsClient::get_document,
-            request,
-            level::BUCKET_CONFIGS
-        )
-        .await?;
+        let response = call!(metadata, route, Read, BucketsClient::get_document, request).await?;
         Ok(response.revision.zip(Some(response.document)))
     }
 }
@@ -110,14 +95,7 @@ impl Buckets {
             replacing: replacing.cloned().map(Into::into),
         };
         let route = CallRoute::Slot(Claim::slot(bucket));
-        let claim = call!(
-            self.metadata,
-            route,
-            Write,
-            BucketsClient::claim_bucket,
-            request,
-            level::ACCESS_KEYS
-        );
+        let claim = call!(self.metadata, route, Write, BucketsClient::claim_bucket, request);
         Ok(claim.await?.try_into()?)
     }
 
@@ -126,14 +104,7 @@ impl Buckets {
     pub async fn show(&self, bucket: &ContainerName) -> Result<Option<Claim>, Error> {
         let request = v1::ShowClaimRequest { bucket: bucket.to_string() };
         let route = CallRoute::Slot(Claim::slot(bucket));
-        let response = call!(
-            self.metadata,
-            route,
-            Read,
-            BucketsClient::show_claim,
-            request,
-            level::ACCESS_KEYS
-        );
+        let response = call!(self.metadata, route, Read, BucketsClient::show_claim, request);
         Ok(response.await?.claim.map(Claim::try_from).transpose()?)
     }
 
@@ -146,15 +117,7 @@ impl Buckets {
             claim: Some(claim.clone().into()),
         };
         let route = CallRoute::Slot(Claim::slot(bucket));
-        call!(
-            self.metadata,
-            route,
-            Write,
-            BucketsClient::release_bucket,
-            request,
-            level::ACCESS_KEYS
-        )
-        .await?;
+        call!(self.metadata, route, Write, BucketsClient::release_bucket, request).await?;
         Ok(())
     }
 }

@@ -8,7 +8,7 @@ use crate::{
 use boxed::boxed;
 use futures::{StreamExt, TryStreamExt, stream};
 use model::{
-    AccountName, Container, ContainerLock, ContainerName, PolicyName, Properties, Versioning, level,
+    AccountName, Container, ContainerLock, ContainerName, PolicyName, Properties, Versioning,
 };
 use proto::{
     convert::{properties_to, rules_to, versioning_to},
@@ -83,10 +83,9 @@ impl Client {
         let (route, request_id) = (handle.route(), metadata.request_id());
         let (account, container) = (account.to_string(), container.to_string());
         if self.rules.is_some() {
-            let (rules, level) = (rules_to(self.rules), level::VERSIONS);
+            let rules = rules_to(self.rules);
             let request = v1::DeleteEmptyContainerRequest { request_id, account, container, rules };
-            call!(metadata, route, Write, MetadataClient::delete_empty_container, request, level)
-                .await?;
+            call!(metadata, route, Write, MetadataClient::delete_empty_container, request).await?;
         } else {
             let request = v1::DeleteContainerRequest { request_id, account, container };
             call!(metadata, route, Write, MetadataClient::delete_container, request).await?;
@@ -156,9 +155,8 @@ impl CreateContainer {
             quota,
             properties,
         };
-        let level = versioning_level(self.versioning);
         let response =
-            call!(metadata, route, Write, MetadataClient::create_container, request, level).await?;
+            call!(metadata, route, Write, MetadataClient::create_container, request).await?;
         Ok(response.created)
     }
 }
@@ -268,17 +266,7 @@ impl UpdateContainer {
             versioning: self.versioning.map(versioning_to),
             quota: self.quota,
         };
-        let level = versioning_level(self.versioning);
-        call!(metadata, route, Write, MetadataClient::update_container, request, level).await?;
+        call!(metadata, route, Write, MetadataClient::update_container, request).await?;
         Ok(())
-    }
-}
-
-/// The feature level that a request with this versioning needs; 0 if every release supports it.
-fn versioning_level(versioning: Option<Versioning>) -> u32 {
-    match versioning {
-        Some(Versioning::Paused) => level::VERSIONS,
-        Some(Versioning::Newest(_)) => level::KEEP_NEWEST,
-        _ => 0,
     }
 }

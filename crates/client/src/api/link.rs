@@ -178,7 +178,7 @@ impl LinkObject {
         self
     }
 
-    /// Sets a precondition on the destination object. Prefer [`Self::condition`], except at feature level 1.
+    /// Sets a precondition on the destination object. Prefer [`Self::condition`].
     pub fn precondition(mut self, precondition: Precondition) -> Self {
         self.options.precondition = precondition;
         self

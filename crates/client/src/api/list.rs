@@ -73,13 +73,7 @@ impl ListObjects {
     #[boxed]
     pub async fn page_with_writers(&self) -> Result<Listing<AuthoredEntry>, Error> {
         let request = v1::ListObjectsRequest { writers: true, ..self.request() };
-        let mut page: Listing<AuthoredEntry> = self.send(request).await?.try_into()?;
-        for item in &mut page.items {
-            if let ListedName::Entry(authored) = item {
-                self.add_missing_tags(&mut authored.entry);
-            }
-        }
-        Ok(page)
+        Ok(self.send(request).await?.try_into()?)
     }
 
     /// Like [`Self::entries`], with the writers.
@@ -105,13 +99,7 @@ impl ListObjects {
     /// the builder skips such pages, for however long that takes.
     #[boxed]
     pub async fn page(&self) -> Result<Listing<ObjectEntry>, Error> {
-        let mut page: Listing<ObjectEntry> = self.send(self.request()).await?.try_into()?;
-        for item in &mut page.items {
-            if let ListedName::Entry(entry) = item {
-                self.add_missing_tags(entry);
-            }
-        }
-        Ok(page)
+        Ok(self.send(self.request()).await?.try_into()?)
     }
 
     fn request(&self) -> v1::ListObjectsRequest {
@@ -129,12 +117,5 @@ impl ListObjects {
     ) -> Result<v1::ListObjectsResponse, Error> {
         let route = self.handle.route();
         call!(self.handle.metadata, route, Read, MetadataClient::list_objects, request).await
-    }
-
-    /// Servers of release 0.1 send no tags, so their entries get an empty set.
-    fn add_missing_tags(&self, entry: &mut ObjectEntry) {
-        if self.query.tags {
-            entry.tags.get_or_insert_default();
-        }
     }
 }

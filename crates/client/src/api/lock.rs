@@ -6,9 +6,7 @@ use crate::{
     rpc::{container_handle::ContainerHandle, metadata::call},
 };
 use boxed::boxed;
-use model::{
-    AccountName, Condition, ContainerLock, ContainerName, ObjectName, Retention, Which, level,
-};
+use model::{AccountName, Condition, ContainerLock, ContainerName, ObjectName, Retention, Which};
 use proto::{
     convert::{conditions_to, retention_change_to, rules_to, which_to},
     v1::{self, lock_container_request::Create, metadata_client::MetadataClient},
@@ -62,8 +60,7 @@ impl ContainerHandle {
             create,
         };
         let response =
-            call!(metadata, route, Write, MetadataClient::lock_container, request, level::LOCKS)
-                .await?;
+            call!(metadata, route, Write, MetadataClient::lock_container, request).await?;
         Ok(response.created)
     }
 }
@@ -119,9 +116,7 @@ impl LockObject {
             hold: self.hold,
             bypass: self.bypass,
         };
-        let response =
-            call!(metadata, route, Write, MetadataClient::lock_object, request, level::LOCKS)
-                .await?;
+        let response = call!(metadata, route, Write, MetadataClient::lock_object, request).await?;
         Changed::from_response(response)
     }
 }

@@ -21,7 +21,6 @@ use crate::{
 use boxed::boxed;
 use model::{
     AccountName, ContainerName, ObjectName, PartsPage, Upload, UploadId, UploadsPage, UploadsQuery,
-    level,
 };
 use proto::v1::{self, uploads_client::UploadsClient};
 
@@ -60,8 +59,7 @@ impl Client {
         let upload = UploadHandle::new(self.handle(account, container), object, upload);
         let request = v1::ListPartsRequest { upload: Some(upload.message()), after, limit };
         let (metadata, route) = (&upload.handle.metadata, upload.handle.route());
-        let response =
-            call!(metadata, route, Read, UploadsClient::list_parts, request, level::UPLOADS).await;
+        let response = call!(metadata, route, Read, UploadsClient::list_parts, request).await;
         Ok(response.map_err(upload_error)?.try_into()?)
     }
 
@@ -87,8 +85,7 @@ impl Client {
             limit: query.limit,
         };
         let (metadata, route) = (&handle.metadata, handle.route());
-        let response =
-            call!(metadata, route, Read, UploadsClient::list_uploads, request, level::UPLOADS);
+        let response = call!(metadata, route, Read, UploadsClient::list_uploads, request);
         Ok(response.await?.try_into()?)
     }
 

@@ -8,7 +8,7 @@ use crate::{
 use boxed::boxed;
 use model::{
     AccountName, ClusterMap, Condition, ContainerName, Goals, ObjectName, PolicyName, Version,
-    Which, level,
+    Which,
 };
 use proto::{
     convert::{conditions_to, which_to},
@@ -167,9 +167,7 @@ async fn queue(
         policy: policy.to_string(),
         items: batch.iter().map(item).collect(),
     };
-    let response =
-        call!(metadata, route, Write, MetadataClient::change_policies, request, level::REENCODING)
-            .await?;
+    let response = call!(metadata, route, Write, MetadataClient::change_policies, request).await?;
     check_count(batch.len(), response.outcomes.len())?;
     let outcome = |o: v1::change_policies_response::Outcome| match o.outcome {
         Some(Outcome::Change(change)) => PolicyChange::from_message(change),

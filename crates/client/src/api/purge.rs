@@ -227,7 +227,7 @@ impl FlushContainer {
         Ok(flushed)
     }
 
-    /// Aborts the open multipart uploads if the container reports that they hold data. Older servers never report that.
+    /// Aborts the open multipart uploads if the container reports that they hold data.
     async fn abort_uploads(&self) -> Result<(), Error> {
         let ContainerHandle { account, container, .. } = &self.handle;
         let info = self.client.show_container(account, container).await?;

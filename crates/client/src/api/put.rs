@@ -155,13 +155,13 @@ impl PutObject {
     }
 
     /// Encrypts the object under the container's default key, or else under the account's key (SSE-S3). A user's
-    /// uploads to a container with default encryption are encrypted without this option. Needs feature level 12.
+    /// uploads to a container with default encryption are encrypted without this option.
     pub fn encrypt(mut self) -> Self {
         self.upload.key_source.get_or_insert(KeySource::Cluster(None));
         self
     }
 
-    /// Encrypts the object under a built-in KMS key of the account (SSE-KMS). Needs feature level 12.
+    /// Encrypts the object under a built-in KMS key of the account (SSE-KMS).
     pub fn kms_key(mut self, name: impl Into<String>) -> Self {
         self.upload.key_source = Some(KeySource::Cluster(Some(name.into())));
         self
@@ -233,7 +233,7 @@ impl PutObject {
     }
 
     /// Sets a precondition on the existing object, which is checked atomically with the commit. Prefer
-    /// [`Self::condition`], except for an append or at feature level 1.
+    /// [`Self::condition`], except for an append.
     pub fn precondition(mut self, precondition: Precondition) -> Self {
         self.upload.options.precondition = precondition;
         self

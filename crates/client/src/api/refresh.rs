@@ -24,8 +24,7 @@ const MAX_CONCURRENT_REFRESHES: usize = 8;
 type ContainersByAccount = BTreeMap<AccountName, BTreeSet<ContainerName>>;
 
 impl Client {
-    /// Reports a container's usage to its account, as if it had just been changed. From feature
-    /// level 12 on, the bucket's webhooks also get the event `storage.container.state`.
+    /// Reports a container's usage to its account, as if it had just been changed. The bucket's webhooks also get the event `storage.container.state`.
     #[boxed]
     pub async fn touch_container(
         &self,
@@ -145,14 +144,7 @@ impl Client {
                 };
                 let route = CallRoute::Partition(partition);
                 let page =
-                    call!(metadata, route, Read, MetadataClient::find_containers, request).await;
-                let page = match page {
-                    Ok(page) => page,
-                    // Older releases deny this call to everybody. Only the containers in the accounts' listings are
-                    // refreshed then.
-                    Err(Error::Denied(_)) => return Ok(discovered),
-                    Err(error) => return Err(error),
-                };
+                    call!(metadata, route, Read, MetadataClient::find_containers, request).await?;
                 for (account, container) in page.accounts.iter().zip(&page.containers) {
                     discovered.entry(account.parse()?).or_default().insert(container.parse()?);
                 }

@@ -11,7 +11,7 @@ use crate::{
         request_ids::{CallerAttempt, RequestIds},
     },
 };
-use model::{AccountName, Cause, Condition, ContainerName, ObjectName, Removal, Which, level};
+use model::{AccountName, Cause, Condition, ContainerName, ObjectName, Removal, Which};
 use proto::{
     convert::{conditions_to, rules_to, which_to},
     v1::{
@@ -111,14 +111,13 @@ impl RemoveObject {
             mark_missing: self.mark_missing,
             bypass: self.bypass,
         };
-        let level = if self.bypass { level::LOCKS } else { level::VERSIONS };
         let which = request.which.unwrap_or_default();
         let id_inputs: [&[u8]; 3] =
             [b"remove", &[which.null.into()], &which.version().to_le_bytes()];
         let ids = RequestIds::new(handle, &self.object, self.caller_attempt, &id_inputs);
         let send = |request_id| {
             let request = v1::RemoveObjectRequest { request_id, ..request.clone() };
-            call!(metadata, route, Write, MetadataClient::remove_object, request, level)
+            call!(metadata, route, Write, MetadataClient::remove_object, request)
         };
         Ok(ids.send(send).await?.try_into()?)
     }
@@ -197,9 +196,8 @@ impl RemoveObjects {
             mark_missing: self.mark_missing,
             bypass: self.bypass,
         };
-        let level = if self.bypass { level::LOCKS } else { level::VERSIONS };
         let response =
-            call!(metadata, route, Write, MetadataClient::remove_objects, request, level).await?;
+            call!(metadata, route, Write, MetadataClient::remove_objects, request).await?;
         check_count(items.len(), response.outcomes.len())?;
         let outcome = |o: v1::remove_objects_response::Outcome| match o.outcome {
             Some(Outcome::Removed(removal)) => Ok(removal.try_into()?),

@@ -18,7 +18,6 @@ use boxed::boxed;
 use model::{
     AccountName, Container, ContainerLock, ContainerName, ContainerRole, DetailsPage, DetailsQuery,
     JobId, MAX_DETAILS, ObjectName, Peer, ReplicaStatus, Upload, UploadId, Version, Versioning,
-    level::REPLICATION,
 };
 use proto::{
     convert::{peer_from, versioning_to},
@@ -144,8 +143,7 @@ impl ReplicaSession {
     #[boxed]
     pub async fn status(&self) -> Result<ReplicaStatus, Error> {
         let (metadata, route) = (&self.handle.metadata, self.handle.route());
-        let status =
-            call!(metadata, route, Read, ReplicasClient::show_session, self.message(), REPLICATION);
+        let status = call!(metadata, route, Read, ReplicasClient::show_session, self.message());
         Ok(status.await?.try_into()?)
     }
 
@@ -183,7 +181,7 @@ impl ReplicaSession {
             session: Some(self.message()),
             update: Some(update),
         };
-        call!(metadata, route, Write, ReplicasClient::update_session, request, REPLICATION).await?;
+        call!(metadata, route, Write, ReplicasClient::update_session, request).await?;
         Ok(())
     }
 

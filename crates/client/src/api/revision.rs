@@ -7,7 +7,6 @@ use crate::{
 };
 use model::{
     AccountName, Condition, ContainerName, DescriptionChanges, Grant, ObjectName, Version, Which,
-    level,
 };
 use proto::{
     convert::{conditions_to, rules_to, which_to},
@@ -100,9 +99,7 @@ impl MakeCurrent {
             version: self.version.0,
             until: self.until,
         };
-        let response =
-            call!(metadata, route, Write, MetadataClient::make_current, request, level::VERSIONS)
-                .await?;
+        let response = call!(metadata, route, Write, MetadataClient::make_current, request).await?;
         Changed::from_response(response)
     }
 }
@@ -153,15 +150,8 @@ impl DescribeObject {
             delete_at: expiry_to(self.delete_at),
             grants: self.grants.map(|to| v1::GrantsChange { to: to.map(Into::into) }),
         };
-        let response = call!(
-            metadata,
-            route,
-            Write,
-            MetadataClient::describe_object,
-            request,
-            level::VERSIONS
-        )
-        .await?;
+        let response =
+            call!(metadata, route, Write, MetadataClient::describe_object, request).await?;
         Changed::from_response(response)
     }
 }

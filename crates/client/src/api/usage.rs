@@ -6,7 +6,7 @@ use crate::{
 };
 use boxed::boxed;
 use futures::TryStreamExt;
-use model::{AccountName, ContainerName, ErrorKind, ObjectEntry, Sizes, UsageReport, level};
+use model::{AccountName, ContainerName, ErrorKind, ObjectEntry, Sizes, UsageReport};
 use proto::v1::{self, upkeep_client::UpkeepClient};
 use serde::Serialize;
 use std::cmp::Reverse;
@@ -55,9 +55,7 @@ impl Client {
         let request = v1::GetAccountUsageRequest { account: account.to_string(), limit };
         let route = CallRoute::Slot(account.slot());
         let metadata = &self.inner.metadata;
-        let report =
-            call!(metadata, route, Read, UpkeepClient::get_account_usage, request, level::USAGE)
-                .await?;
+        let report = call!(metadata, route, Read, UpkeepClient::get_account_usage, request).await?;
         Ok(report.try_into()?)
     }
 

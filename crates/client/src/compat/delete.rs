@@ -10,7 +10,7 @@ use proto::v1::{self, delete_objects_response::outcome::Outcome, metadata_client
 use serde::Serialize;
 
 impl Client {
-    /// Prefer [`Client::remove_object`], which has more options. This call also works at feature level 1.
+    /// Prefer [`Client::remove_object`], which has more options.
     ///
     /// Deletes an object's latest version, or writes a delete marker if the container is versioned. An explicitly
     /// selected version is deleted permanently.
@@ -30,7 +30,7 @@ impl Client {
         }
     }
 
-    /// Prefer [`Client::remove_objects`], which has more options. This call also works at feature level 1.
+    /// Prefer [`Client::remove_objects`], which has more options.
     ///
     /// Deletes several objects like [`Client::delete_object`], and returns the results in input order. Requests
     /// carry 1,000 objects each. The operation is not atomic: if a request fails, earlier ones remain applied.

@@ -19,7 +19,7 @@ use std::{
 impl Client {
     /// Prefer [`Client::set_object_metadata`], which has conditions, tags and headers, but replaces all properties at once.
     ///
-    /// Changes single properties of an object, its media type or its expiry. This call also works at feature level 1.
+    /// Changes single properties of an object, its media type or its expiry.
     pub fn update_object(
         &self,
         account: &AccountName,
@@ -36,7 +36,7 @@ impl Client {
         }
     }
 
-    /// Updates an object's modification time, and nothing else. From feature level 12 on, the bucket's webhooks receive
+    /// Updates an object's modification time, and nothing else. The bucket's webhooks receive
     /// the object's `ObjectCreated` event again.
     pub fn touch_object(
         &self,

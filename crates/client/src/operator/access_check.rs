@@ -5,7 +5,7 @@ use crate::{
     rpc::metadata::{DIRECTORY, call},
 };
 use boxed::boxed;
-use model::{AccessKeyId, AccountName, IdentityName, Protocol, level};
+use model::{AccessKeyId, AccountName, IdentityName, Protocol};
 use proto::v1::{self, check_access_request::Claim, iam_client::IamClient};
 use std::{collections::BTreeMap, net::IpAddr};
 
@@ -85,15 +85,8 @@ impl Iam {
             plain_http: question.plain_http,
         };
         let metadata = &self.client.inner.metadata;
-        let v1::CheckAccessResponse { allowed, reason, incomplete, notes } = call!(
-            metadata,
-            DIRECTORY,
-            Read,
-            IamClient::check_access,
-            request,
-            level::ACCESS_CHECKS
-        )
-        .await?;
+        let v1::CheckAccessResponse { allowed, reason, incomplete, notes } =
+            call!(metadata, DIRECTORY, Read, IamClient::check_access, request).await?;
         Ok(AccessAnswer { allowed, reason, incomplete, notes })
     }
 }

@@ -1,13 +1,11 @@
 //! S3 access keys, and the master key that encrypts (seals) their secrets.
 
 use crate::{
-    Client, Cluster, Error,
+    Client, Error,
     rpc::metadata::{DIRECTORY, MetadataRpc, call},
 };
 use boxed::boxed;
-use model::{
-    AccessKey, AccessKeyDetails, AccessKeyId, Sealed, SecretKey, UserName, error_condition, level,
-};
+use model::{AccessKey, AccessKeyDetails, AccessKeyId, Sealed, SecretKey, UserName, level};
 use proto::v1::{
     self,
     keys_client::KeysClient,
@@ -59,7 +57,7 @@ impl AccessKeys {
     }
 
     /// Like [`Self::create`], for a key that stops working at `expires`, in seconds since 1970. So do its sessions and
-    /// presigned URLs. An expiry needs feature level 13.
+    /// presigned URLs.
     #[boxed]
     pub async fn create_with_expiry(
         &self,
@@ -69,9 +67,6 @@ impl AccessKeys {
         policy: Option<String>,
         expires: Option<u64>,
     ) -> Result<AccessKeyDetails, Error> {
-        if expires.is_some() {
-            self.require_level(level::KEY_EXPIRY).await?;
-        }
         let request = v1::CreateAccessKeyRequest {
             request_id: self.metadata.request_id(),
             id: id.to_string(),
@@ -80,14 +75,7 @@ impl AccessKeys {
             policy,
             expires,
         };
-        let key = call!(
-            self.metadata,
-            DIRECTORY,
-            Write,
-            KeysClient::create_access_key,
-            request,
-            level::ACCESS_KEYS
-        );
+        let key = call!(self.metadata, DIRECTORY, Write, KeysClient::create_access_key, request);
         Ok(key.await?.try_into()?)
     }
 
@@ -109,15 +97,8 @@ impl AccessKeys {
                 user: user.map(ToString::to_string),
                 after: keys.last().cloned().map(Into::into),
             };
-            let page = call!(
-                self.metadata,
-                DIRECTORY,
-                Read,
-                KeysClient::list_access_keys,
-                request,
-                level::ACCESS_KEYS
-            )
-            .await?;
+            let page = call!(self.metadata, DIRECTORY, Read, KeysClient::list_access_keys, request)
+                .await?;
             let has_more = page.truncated && !page.keys.is_empty();
             for key in page.keys {
                 keys.push(key.try_into()?);
@@ -140,7 +121,6 @@ impl AccessKeys {
     }
 
     /// Like [`Self::update`], and also sets the expiry, in seconds since 1970. With `None`, the key never expires.
-    /// Needs feature level 13.
     ///
     /// # Errors
     /// [`Error::Denied`] if a user extends an expiry that an operator has set.
@@ -152,12 +132,10 @@ impl AccessKeys {
         policy: Option<Option<String>>,
         expires: Option<u64>,
     ) -> Result<(), Error> {
-        self.require_level(level::KEY_EXPIRY).await?;
         self.update_as(None, id, enabled, policy, Some(Expiry { at: expires })).await
     }
 
     /// Enables or disables a key as its user would: the key must be that user's, and an operator's restrictions hold.
-    /// Needs feature level 12.
     #[boxed]
     pub async fn set_enabled_for(
         &self,
@@ -166,21 +144,6 @@ impl AccessKeys {
         enabled: bool,
     ) -> Result<(), Error> {
         self.update_as(Some(user), id, Some(enabled), None, None).await
-    }
-
-    /// Encodes the acting user. Older metadata nodes would ignore the field, and act with the caller's rights.
-    async fn acting_user(&self, user: Option<&UserName>) -> Result<Option<String>, Error> {
-        let Some(user) = user else { return Ok(None) };
-        self.require_level(level::IAM).await?;
-        Ok(Some(user.to_string()))
-    }
-
-    /// Fails below the feature level from which all metadata nodes know a field of a request.
-    async fn require_level(&self, level: u32) -> Result<(), Error> {
-        if (Cluster { metadata: self.metadata.clone() }).features().await?.level >= level {
-            return Ok(());
-        }
-        Err(error_condition::needs_level(level).into())
     }
 
     async fn update_as(
@@ -192,22 +155,14 @@ impl AccessKeys {
         expiry: Option<Expiry>,
     ) -> Result<(), Error> {
         let request = v1::UpdateAccessKeyRequest {
-            acting_user: self.acting_user(user).await?,
+            acting_user: user.map(ToString::to_string),
             request_id: self.metadata.request_id(),
             id: id.to_string(),
             enabled,
             policy: policy.map(|text| Policy { text }),
             expiry,
         };
-        call!(
-            self.metadata,
-            DIRECTORY,
-            Write,
-            KeysClient::update_access_key,
-            request,
-            level::ACCESS_KEYS
-        )
-        .await?;
+        call!(self.metadata, DIRECTORY, Write, KeysClient::update_access_key, request).await?;
         Ok(())
     }
 
@@ -220,14 +175,7 @@ impl AccessKeys {
     ) -> Result<bool, Error> {
         let request =
             v1::CheckSecretKeyRequest { id: id.to_string(), secret: secret.reveal().to_owned() };
-        let response = call!(
-            self.metadata,
-            DIRECTORY,
-            Read,
-            KeysClient::check_secret_key,
-            request,
-            level::KEY_ROTATION
-        );
+        let response = call!(self.metadata, DIRECTORY, Read, KeysClient::check_secret_key, request);
         Ok(response.await?.matches)
     }
 
@@ -254,7 +202,7 @@ impl AccessKeys {
     }
 
     /// Replaces the secret of a user's key atomically. The key keeps its policy, and stays enabled or disabled. For
-    /// operators; needs feature level 12.
+    /// operators.
     #[boxed]
     pub async fn set_secret_key(
         &self,
@@ -268,15 +216,7 @@ impl AccessKeys {
             user: user.to_string(),
             secret: secret.reveal().to_owned(),
         };
-        call!(
-            self.metadata,
-            DIRECTORY,
-            Write,
-            KeysClient::set_secret_key,
-            request,
-            level::KEY_ROTATION
-        )
-        .await?;
+        call!(self.metadata, DIRECTORY, Write, KeysClient::set_secret_key, request).await?;
         Ok(())
     }
 
@@ -294,19 +234,11 @@ impl AccessKeys {
 
     async fn delete_as(&self, user: Option<&UserName>, id: &AccessKeyId) -> Result<(), Error> {
         let request = v1::DeleteAccessKeyRequest {
-            acting_user: self.acting_user(user).await?,
+            acting_user: user.map(ToString::to_string),
             request_id: self.metadata.request_id(),
             id: id.to_string(),
         };
-        call!(
-            self.metadata,
-            DIRECTORY,
-            Write,
-            KeysClient::delete_access_key,
-            request,
-            level::ACCESS_KEYS
-        )
-        .await?;
+        call!(self.metadata, DIRECTORY, Write, KeysClient::delete_access_key, request).await?;
         Ok(())
     }
 
@@ -332,15 +264,8 @@ impl AccessKeys {
         master: &SealingKey,
     ) -> Result<Option<(AccessKeyDetails, SecretKey)>, Error> {
         let request = v1::FindAccessKeyRequest { id: id.to_string() };
-        let response = call!(
-            self.metadata,
-            DIRECTORY,
-            Read,
-            KeysClient::find_access_key,
-            request,
-            level::ACCESS_KEYS
-        )
-        .await?;
+        let response =
+            call!(self.metadata, DIRECTORY, Read, KeysClient::find_access_key, request).await?;
         let Some(details) = response.key.map(AccessKeyDetails::try_from).transpose()? else {
             return Ok(None);
         };
@@ -359,8 +284,7 @@ impl AccessKeys {
         let request =
             v1::ReportKeyUsesRequest { ids: ids.iter().map(ToString::to_string).collect() };
         // The call is idempotent, so it can be repeated like a read.
-        call!(self.metadata, DIRECTORY, Read, KeysClient::report_key_uses, request, level::KEY_USE)
-            .await?;
+        call!(self.metadata, DIRECTORY, Read, KeysClient::report_key_uses, request).await?;
         Ok(())
     }
 
@@ -414,14 +338,7 @@ impl AccessKeys {
     }
 
     async fn fetch_sealed_master_keys(&self) -> Result<Vec<Sealed>, Error> {
-        let key = call!(
-            self.metadata,
-            DIRECTORY,
-            Read,
-            KeysClient::get_master_key,
-            v1::Empty {},
-            level::ACCESS_KEYS
-        );
+        let key = call!(self.metadata, DIRECTORY, Read, KeysClient::get_master_key, v1::Empty {});
         Ok(key.await?.seals.into_iter().map(Sealed).collect())
     }
 
@@ -436,15 +353,7 @@ impl AccessKeys {
             expected: bytes(expected),
             seals: bytes(seals),
         };
-        call!(
-            self.metadata,
-            DIRECTORY,
-            Write,
-            KeysClient::put_master_key,
-            request,
-            level::ACCESS_KEYS
-        )
-        .await?;
+        call!(self.metadata, DIRECTORY, Write, KeysClient::put_master_key, request).await?;
         Ok(())
     }
 }

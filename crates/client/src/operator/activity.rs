@@ -5,14 +5,13 @@
 use crate::{
     Cluster, Error,
     operator::cluster::MAX_CONCURRENT_NODES,
-    rpc::metadata::{AttemptError, MAX_MESSAGE_BYTES, explain_older_release, with_level},
+    rpc::metadata::{AttemptError, MAX_MESSAGE_BYTES, with_level},
 };
 use boxed::boxed;
 use futures::{StreamExt, stream};
 use model::{
     AccountName, ErrorKind, Node,
     activity::{Activity, TraceBatch, TraceFilter},
-    level,
 };
 use proto::v1::{self, upkeep_client::UpkeepClient};
 use serde::{Serialize, de::DeserializeOwned};
@@ -107,14 +106,13 @@ impl Cluster {
             async move {
                 let mut client =
                     UpkeepClient::new(channel).max_decoding_message_size(MAX_MESSAGE_BYTES);
-                let response = match call {
+                match call {
                     ActivityCall::Report(request) => {
                         client.report_activity(with_level(request)).await
                     }
                     ActivityCall::Get(request) => client.get_activity(with_level(request)).await,
                     ActivityCall::Trace(request) => client.get_trace(with_level(request)).await,
-                };
-                response.map_err(|status| explain_older_release(status, level::ACTIVITY))
+                }
             }
         };
         self.metadata.attempt(address, self.status_deadline(), &send).await

@@ -3,19 +3,12 @@
 use super::activity::{ActivityCall, decode, encode};
 use crate::{Cluster, Error};
 use boxed::boxed;
-use model::{
-    ErrorCondition,
-    activity::{Report, Tables, TraceBatch, Watch},
-};
+use model::activity::{Report, Tables, TraceBatch, Watch};
 use proto::v1;
-use std::{collections::BTreeMap, time::Duration};
-use tokio::time::Instant;
+use std::collections::BTreeMap;
 
 /// A node accepts messages of up to 4 MiB.
 const MAX_REPORT_BYTES: usize = 3 << 20;
-
-/// How long reports are discarded if all nodes run an older release.
-const OLDER_RELEASE_PAUSE: Duration = Duration::from_secs(30);
 
 impl Cluster {
     /// The sender of one gateway's reports. Needs the cluster secret.
@@ -24,7 +17,6 @@ impl Cluster {
         ActivityReporter {
             cluster: self.clone(),
             turn: 0,
-            paused_until: None,
             watches: Vec::new(),
             losses: Losses::default(),
         }
@@ -37,7 +29,6 @@ pub struct ActivityReporter {
     cluster: Cluster,
     /// The node's position in the map. Readers ask only the nodes of the map, so no address is remembered.
     turn: usize,
-    paused_until: Option<Instant>,
     watches: Vec<Watch>,
     losses: Losses,
 }
@@ -47,9 +38,6 @@ impl ActivityReporter {
     /// report states the loss.
     #[boxed]
     pub async fn send(&mut self, report: Report) -> Vec<Watch> {
-        if self.paused_until.is_some_and(|until| Instant::now() < until) {
-            return Vec::new();
-        }
         let mut report = std::mem::take(&mut self.losses).add_to(report);
         // Set beforehand, because the caller may cancel this call.
         self.losses = Losses::of(&report);
@@ -67,7 +55,6 @@ impl ActivityReporter {
         let call =
             ActivityCall::Report(v1::ReportActivityRequest { json: encode_within_limit(report)? });
         let map = self.cluster.cached_map().await?;
-        let mut are_all_older = true;
         let mut last_error = Error::unavailable("no metadata node is known");
         for _ in 0..map.nodes.len() {
             self.turn %= map.nodes.len();
@@ -80,11 +67,7 @@ impl ActivityReporter {
             if failure.may_be_applied {
                 return Err(failure.error.into());
             }
-            are_all_older &= failure.error.condition() == Some(ErrorCondition::NeedsLevel);
             last_error = failure.error.into();
-        }
-        if are_all_older {
-            self.paused_until = Some(Instant::now() + OLDER_RELEASE_PAUSE);
         }
         Err(last_error)
     }

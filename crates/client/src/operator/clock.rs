@@ -8,7 +8,6 @@ use boxed::boxed;
 use model::{
     PartitionId,
     clock::{ClockState, ClockSteps},
-    level,
 };
 use proto::v1::{self, directory_client::DirectoryClient, upkeep_client::UpkeepClient};
 use std::sync::Arc;
@@ -40,8 +39,7 @@ impl Cluster {
             let request_id = self.metadata.request_id();
             let request = v1::ConfirmClockRequest { request_id, partition: partition.0 };
             let route = CallRoute::Partition(partition);
-            call!(self.metadata, route, Write, UpkeepClient::confirm_clock, request, level::DATES)
-                .await?;
+            call!(self.metadata, route, Write, UpkeepClient::confirm_clock, request).await?;
         }
         Ok(())
     }

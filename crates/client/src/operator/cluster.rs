@@ -13,7 +13,7 @@ use diagnosis::{
 use futures::{StreamExt, stream};
 use model::{
     AccountName, Administrative, ClusterMap, ContainerName, Node, NodeId, ObjectName, PartitionId,
-    Policy, SetsReport, Version, Volume, VolumeId, level,
+    Policy, SetsReport, Version, Volume, VolumeId,
 };
 use proto::v1::{self, directory_client::DirectoryClient, upkeep_client::UpkeepClient};
 use serde::Serialize;
@@ -196,10 +196,7 @@ impl Cluster {
     #[boxed]
     pub async fn access_warnings(&self, survey: &Survey) -> Vec<Warning> {
         let features = self.cached_features();
-        let mut warnings = Vec::new();
-        if features.level >= level::KEPT_REDUNDANCY {
-            warnings.extend(survey.min_parity_warning());
-        }
+        let mut warnings = Vec::from_iter(survey.min_parity_warning());
         let mut vaults = BTreeMap::new();
         let mut log_time_ahead = 0;
         let mut workers = GatewayReports::default();
@@ -227,20 +224,15 @@ impl Cluster {
         warnings.extend(Warning::of_log_time(log_time_ahead, features.level));
         // The listing fails without a leader, which the survey reports.
         let metadata = Arc::new(self.metadata.until(self.status_deadline()));
-        if features.level >= level::DATES
-            && let Ok(clock) = super::clock::fetch(&metadata).await
-        {
+        if let Ok(clock) = super::clock::fetch(&metadata).await {
             warnings.extend(Warning::of_clock_steps(&clock.steps));
         }
-        if features.level >= level::REPLICATION
-            && let Ok(listed) =
-                Replications::list(&metadata, &[v1::list_replications_request::Kind::Sources]).await
+        if let Ok(listed) =
+            Replications::list(&metadata, &[v1::list_replications_request::Kind::Sources]).await
         {
             warnings.extend(listed.sources.iter().flat_map(diagnosis::replication_warnings));
         }
-        if features.level >= level::SITES
-            && let Ok(sites) = super::sites::list(&metadata, None).await
-        {
+        if let Ok(sites) = super::sites::list(&metadata, None).await {
             warnings.extend(sites.mirrors.into_iter().filter_map(Warning::of_account_mirror));
         }
         let jobs = super::job::Jobs { metadata };
@@ -259,7 +251,7 @@ impl Cluster {
         let has_one_set = nodes.len() <= MIN_SET_NODES
             || (nodes.len() < 2 * MIN_SET_NODES && nodes.iter().all(holds_partition));
         let needs_sets = !has_one_set || survey.nodes.len() >= nodes.len().max(MIN_SET_NODES);
-        if features.level >= level::SETS && needs_sets {
+        if needs_sets {
             let cluster = Self { metadata: Arc::new(self.metadata.until(self.status_deadline())) };
             warnings.extend(Warning::of_sets(&cluster.sets().await.unwrap_or_default()));
         }
@@ -271,7 +263,7 @@ impl Cluster {
     #[boxed]
     pub async fn sets_if_several(&self) -> Result<SetsReport, Error> {
         let nodes = self.map().await?.nodes.len();
-        if nodes <= MIN_SET_NODES || self.cached_features().level < level::SETS {
+        if nodes <= MIN_SET_NODES {
             return Ok(SetsReport::default());
         }
         let report = self.sets().await?;
@@ -519,15 +511,7 @@ impl Cluster {
         let (request_id, policy) = (self.metadata.request_id(), Some(policy.checked()?.into()));
         let policy = Some(v1::SetPolicyRequest { request_id, policy, make_default });
         let request = v1::SetPolicyClassRequest { policy, class: class.map(ToString::to_string) };
-        call!(
-            self.metadata,
-            DIRECTORY,
-            Write,
-            DirectoryClient::set_policy_class,
-            request,
-            level::MEMBERS
-        )
-        .await?;
+        call!(self.metadata, DIRECTORY, Write, DirectoryClient::set_policy_class, request).await?;
         Ok(())
     }
 }
@@ -561,9 +545,7 @@ fn replica_status(replica: v1::node_status::Replica) -> ReplicaStatus {
         versions: message.versions,
         chunks: message.chunks,
         left: message.left.unwrap_or(0),
-        // An older release does not report `left`, the volume's chunks that are still queued for repair. Any entry in
-        // the repair queue may then belong to this volume.
-        more: message.left.map_or(replica.repairs_queued > 0, |_| message.more),
+        more: message.more,
     };
     ReplicaStatus {
         partition: PartitionId(replica.partition),

@@ -6,7 +6,7 @@ use crate::{
 };
 use boxed::boxed;
 use diagnosis::{GatewayWorker, Survey, WorkerHealth};
-use model::{WorkerId, level};
+use model::WorkerId;
 use proto::v1::{self, upkeep_client::UpkeepClient};
 use std::collections::BTreeMap;
 
@@ -63,10 +63,8 @@ impl Cluster {
         };
         let request =
             v1::ReportWorkersRequest { workers: reports.iter().cloned().map(message).collect() };
-        let level = level::GATEWAY_WORKERS;
         let response =
-            call!(self.metadata, DIRECTORY, Read, UpkeepClient::report_workers, request, level)
-                .await?;
+            call!(self.metadata, DIRECTORY, Read, UpkeepClient::report_workers, request).await?;
         let limits = |report: &GatewayWorker| match response.limits.get(report.worker.name()) {
             Some(limits) => WorkerLimits { paused: limits.paused, rate: limits.rate },
             None => WorkerLimits::default(),

@@ -7,7 +7,7 @@ use crate::{
 };
 use boxed::boxed;
 use diagnosis::{GoalPlan, GoalRequest};
-use model::{Goal, Policy, level};
+use model::{Goal, Policy};
 use proto::v1::{self, upkeep_client::UpkeepClient};
 
 impl Cluster {
@@ -36,8 +36,7 @@ impl Cluster {
             class: plan.class.as_ref().map(ToString::to_string),
             make_default: plan.make_default,
         };
-        call!(self.metadata, DIRECTORY, Write, UpkeepClient::set_goal, request, level::REENCODING)
-            .await?;
+        call!(self.metadata, DIRECTORY, Write, UpkeepClient::set_goal, request).await?;
         Ok(())
     }
 
@@ -49,9 +48,7 @@ impl Cluster {
     pub async fn set_min_parity(&self, parity: u8) -> Result<(), Error> {
         let request_id = self.metadata.request_id();
         let request = v1::SetMinParityRequest { request_id, parity: parity.into() };
-        let level = level::KEPT_REDUNDANCY;
-        call!(self.metadata, DIRECTORY, Write, UpkeepClient::set_min_parity, request, level)
-            .await?;
+        call!(self.metadata, DIRECTORY, Write, UpkeepClient::set_min_parity, request).await?;
         Ok(())
     }
 }

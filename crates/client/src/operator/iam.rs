@@ -7,7 +7,7 @@ use crate::{
 use boxed::boxed;
 use model::{
     AccountName, AccountNumber, ClusterFeatures, Identity, IdentityKind, IdentityName, KmsKey,
-    KmsKeyRef, PoliciesBind, Principal, Subject, level,
+    KmsKeyRef, PoliciesBind, Principal, Subject,
 };
 use proto::v1::{self, iam_client::IamClient};
 
@@ -20,13 +20,13 @@ type IdentityChange<'a> = &'a (dyn Fn(&mut Identity) + Sync);
 macro_rules! send {
     ($iam:expr, $effect:ident, $method:ident, $request:expr) => {{
         let metadata = &$iam.client.inner.metadata;
-        call!(metadata, DIRECTORY, $effect, IamClient::$method, $request, level::IAM).await
+        call!(metadata, DIRECTORY, $effect, IamClient::$method, $request).await
     }};
 }
 
 /// The API for users' rights, groups, IAM roles, named policies, OIDC providers and KMS keys, from [`Client::iam`].
 /// Other users than operators can only [check](Self::check) requests, and read the identities of their account as far as
-/// their policies allow. Changes need feature level 12.
+/// their policies allow.
 #[derive(Clone)]
 pub struct Iam {
     pub(super) client: Client,
@@ -110,8 +110,7 @@ impl Iam {
     }
 
     /// Lists up to `limit` identities with the account and the kind of `first`, from that name on and regardless of
-    /// case. With a `path_prefix`, a page can be short although more follow. Needs feature level 13 and the
-    /// cluster secret.
+    /// case. With a `path_prefix`, a page can be short although more follow. Needs the cluster secret.
     #[boxed]
     pub async fn names_from(
         &self,
@@ -125,8 +124,8 @@ impl Iam {
             .await
     }
 
-    /// Lists up to `limit` of the [holders](Self::holders) of `target`, by kind and name, from `first` on. Needs feature
-    /// level 13 and the cluster secret.
+    /// Lists up to `limit` of the [holders](Self::holders) of `target`, by kind and name, from `first` on. Needs the
+    /// cluster secret.
     #[boxed]
     pub async fn holders_from(
         &self,
@@ -145,9 +144,7 @@ impl Iam {
 
     async fn name_page(&self, request: v1::ListNamePageRequest) -> Result<NamePage, Error> {
         let metadata = &self.client.inner.metadata;
-        let page =
-            call!(metadata, DIRECTORY, Read, IamClient::list_name_page, request, level::USER_INDEX)
-                .await?;
+        let page = call!(metadata, DIRECTORY, Read, IamClient::list_name_page, request).await?;
         let names = page.names.into_iter().map(IdentityName::try_from).collect::<Result<_, _>>()?;
         Ok(NamePage { names, next: page.next.map(IdentityName::try_from).transpose()? })
     }
@@ -221,24 +218,11 @@ impl Iam {
         send!(self, Write, delete_identity, request).map(drop)
     }
 
-    /// Returns a user or IAM role with all policies that apply to it. Works with metadata nodes of older releases too.
+    /// Returns a user or IAM role with all policies that apply to it.
     #[boxed]
     pub async fn resolve(&self, name: &IdentityName) -> Result<Option<Principal>, Error> {
-        let error = match send!(self, Read, resolve_principal, v1::IdentityName::from(name.clone()))
-        {
-            Ok(response) => return Ok(response.principal.map(TryInto::try_into).transpose()?),
-            Err(error) if error.needs_level() => error,
-            Err(error) => return Err(error),
-        };
-        // The older node may have been left out of an upgrade. Only the leader knows that no policies can exist.
-        if self.client.cluster().features().await?.level >= level::IAM {
-            return Err(error);
-        }
-        let Some(user) = name.user_name() else { return Ok(None) };
-        match self.client.users().show(&user).await {
-            Err(Error::NotFound(_)) => Ok(None),
-            user => Ok(Some(Principal::of_user(&user?))),
-        }
+        let response = send!(self, Read, resolve_principal, v1::IdentityName::from(name.clone()))?;
+        Ok(response.principal.map(TryInto::try_into).transpose()?)
     }
 
     /// Lists by name the accounts that ever had a user, an identity or a KMS key.
@@ -313,7 +297,7 @@ impl Iam {
         Ok(send!(self, Write, put_kms_key, v1::PutKmsKeyRequest { request_id, key })?.try_into()?)
     }
 
-    /// Deletes a KMS key that [is unused](KmsKey::is_unused), such as one with a misspelt Vault. Needs feature level 13.
+    /// Deletes a KMS key that [is unused](KmsKey::is_unused), such as one with a misspelt Vault.
     ///
     /// # Errors
     /// [`Error::Conflict`] for a key that may have objects.
@@ -325,16 +309,7 @@ impl Iam {
             name: name.to_owned(),
         };
         let metadata = &self.client.inner.metadata;
-        call!(
-            metadata,
-            DIRECTORY,
-            Write,
-            IamClient::delete_kms_key,
-            request,
-            level::UNUSED_KMS_KEYS
-        )
-        .await
-        .map(drop)
+        call!(metadata, DIRECTORY, Write, IamClient::delete_kms_key, request).await.map(drop)
     }
 
     fn request_id(&self) -> Vec<u8> {
@@ -360,8 +335,7 @@ impl Cluster {
     pub async fn set_policies_bind(&self, bind: PoliciesBind) -> Result<(), Error> {
         let (request_id, all) = (self.metadata.request_id(), bind == PoliciesBind::All);
         let request = v1::SetPoliciesBindRequest { request_id, all };
-        call!(self.metadata, DIRECTORY, Write, IamClient::set_policies_bind, request, level::IAM)
-            .await?;
+        call!(self.metadata, DIRECTORY, Write, IamClient::set_policies_bind, request).await?;
         Ok(())
     }
 }

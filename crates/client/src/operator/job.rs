@@ -7,7 +7,7 @@ use crate::{
 use boxed::boxed;
 use model::{
     AccountName, ContainerName, Event, EventId, EventPage, Job, JobId, JobKind, JobStep,
-    ReplicationStatus, level,
+    ReplicationStatus,
 };
 use proto::v1::{self, buckets_client::BucketsClient, list_replications_request::Kind};
 use std::sync::Arc;
@@ -41,16 +41,12 @@ impl Jobs {
             JobKind::Lifecycle => v1::DocumentKind::Lifecycle,
             JobKind::Notifications => v1::DocumentKind::Notifications,
         };
-        let mut jobs = self.list_due(only, limit).await?;
-        // Older releases list all kinds.
-        jobs.retain(|job| job.kind == kind);
-        Ok(jobs)
+        self.list_due(only, limit).await
     }
 
     async fn list_due(&self, only: v1::DocumentKind, limit: u32) -> Result<Vec<Job>, Error> {
         let request = v1::DueJobsRequest { limit, only: only.into() };
-        let jobs =
-            call!(self.metadata, DIRECTORY, Read, BucketsClient::due_jobs, request, level::EVENTS);
+        let jobs = call!(self.metadata, DIRECTORY, Read, BucketsClient::due_jobs, request);
         Ok(jobs.await?.try_into()?)
     }
 
@@ -68,8 +64,7 @@ impl Jobs {
     #[boxed]
     pub async fn page(&self, after: Option<&Job>) -> Result<Vec<Job>, Error> {
         let request = v1::ListJobsRequest { after: after.cloned().map(Into::into) };
-        let jobs =
-            call!(self.metadata, DIRECTORY, Read, BucketsClient::list_jobs, request, level::EVENTS);
+        let jobs = call!(self.metadata, DIRECTORY, Read, BucketsClient::list_jobs, request);
         Ok(jobs.await?.try_into()?)
     }
 
@@ -83,8 +78,7 @@ impl Jobs {
         let route = CallRoute::container(account, container);
         let request =
             v1::ShowJobsRequest { account: account.to_string(), container: container.to_string() };
-        let jobs =
-            call!(self.metadata, route, Read, BucketsClient::show_jobs, request, level::EVENTS);
+        let jobs = call!(self.metadata, route, Read, BucketsClient::show_jobs, request);
         Ok(jobs.await?.try_into()?)
     }
 
@@ -103,8 +97,7 @@ impl Jobs {
             step: Some(step.into()),
         };
         let route = CallRoute::container(&job.account, &job.container);
-        let job =
-            call!(self.metadata, route, Write, BucketsClient::record_job, request, level::EVENTS);
+        let job = call!(self.metadata, route, Write, BucketsClient::record_job, request);
         Ok(job.await?.try_into()?)
     }
 
@@ -138,8 +131,7 @@ impl Jobs {
             after: after.map(v1::EventId::from),
         };
         let route = CallRoute::container(account, container);
-        let page =
-            call!(self.metadata, route, Read, BucketsClient::list_events, request, level::EVENTS);
+        let page = call!(self.metadata, route, Read, BucketsClient::list_events, request);
         let page = page.await?;
         let mut events = Vec::new();
         for mut event in page.events {
@@ -176,8 +168,7 @@ impl Jobs {
             events: Vec::new(),
         };
         let route = CallRoute::container(account, container);
-        call!(self.metadata, route, Write, BucketsClient::events_done, request, level::EVENTS)
-            .await?;
+        call!(self.metadata, route, Write, BucketsClient::events_done, request).await?;
         Ok(())
     }
 
@@ -198,8 +189,7 @@ impl Jobs {
             events: events.into_iter().map(v1::EventId::from).collect(),
         };
         let route = CallRoute::container(account, container);
-        call!(self.metadata, route, Write, BucketsClient::events_done, request, level::EVENTS)
-            .await?;
+        call!(self.metadata, route, Write, BucketsClient::events_done, request).await?;
         Ok(())
     }
 }

@@ -47,7 +47,6 @@ impl Levels {
             })?);
         }
         let known = nodes.iter().map(|node| node.highest_level).max().unwrap_or_default();
-        // Release 0.1 neither reports its feature level nor supports upgrade requests.
         if let Some(older) = nodes.iter().find(|node| node.highest_level < known) {
             let message = format!(
                 "metadata node {} runs the older release {}: install the release of the other \
@@ -185,8 +184,6 @@ mod tests {
     fn cluster_level_is_the_lowest_partition_level() {
         let reports = [report(1, 3, Some(1)), report(2, 3, Some(1))];
         assert_eq!(Levels::of(&reports, &[]).unwrap(), Levels { current: 1, known: 3 });
-        let release_0_1 = [report(1, 0, Some(0))];
-        assert_eq!(Levels::of(&release_0_1, &[]).unwrap(), Levels { current: 0, known: 0 });
     }
 
     #[test]

@@ -13,7 +13,7 @@ use futures::{
 };
 use model::{
     Administrative, ErrorKind, Garbage, PartitionId, Subject, VolumeId, Worker, WorkerChange,
-    WorkerId, WorkerSetting, level,
+    WorkerId, WorkerSetting,
 };
 use proto::v1::{
     self, mark_volume_request::Mark, set_worker_request::Value, upkeep_client::UpkeepClient,
@@ -40,7 +40,6 @@ impl Cluster {
         change: WorkerChange,
     ) -> Result<WorkerSetting, Error> {
         let settings = worker.released().map_or(change, |worker| change.of_settings(worker));
-        let level = worker.level();
         settings.check_for(worker)?;
         let request = v1::SetWorkerRequest {
             request_id: self.metadata.request_id(),
@@ -51,8 +50,7 @@ impl Cluster {
             run: change.run,
         };
         let response =
-            call!(self.metadata, DIRECTORY, Write, UpkeepClient::set_worker, request, level)
-                .await?;
+            call!(self.metadata, DIRECTORY, Write, UpkeepClient::set_worker, request).await?;
         Ok(response.setting.as_ref().map(proto::convert::setting_from).unwrap_or_default())
     }
 
@@ -137,15 +135,7 @@ impl Cluster {
     async fn mark_volume(&self, volume: VolumeId, mark: Mark) -> Result<(), Error> {
         let request_id = self.metadata.request_id();
         let request = v1::MarkVolumeRequest { request_id, volume: volume.0, mark: Some(mark) };
-        call!(
-            self.metadata,
-            DIRECTORY,
-            Write,
-            UpkeepClient::mark_volume,
-            request,
-            level::MAINTENANCE
-        )
-        .await?;
+        call!(self.metadata, DIRECTORY, Write, UpkeepClient::mark_volume, request).await?;
         Ok(())
     }
 
@@ -184,15 +174,7 @@ impl Cluster {
             from: cursor,
         };
         let route = CallRoute::Partition(partition);
-        let page = call!(
-            self.metadata,
-            route,
-            Read,
-            UpkeepClient::list_garbage,
-            request,
-            level::MAINTENANCE
-        )
-        .await?;
+        let page = call!(self.metadata, route, Read, UpkeepClient::list_garbage, request).await?;
         let mut chunks = Vec::new();
         for v1::list_garbage_response::Chunk { chunk, bytes, written_for } in page.chunks {
             chunks.push(Garbage { chunk: chunk.parse()?, in_trash: trash, bytes, written_for });

@@ -5,7 +5,7 @@ use crate::{
     rpc::metadata::{DIRECTORY, call},
 };
 use boxed::boxed;
-use model::{MembersReport, NodeId, TokenKind, User, UserName, level};
+use model::{MembersReport, NodeId, TokenKind, User, UserName};
 use proto::v1::{self, membership_client::MembershipClient};
 use std::time::Duration;
 use transport::{AccessKey, PublicKey, Secret};
@@ -31,16 +31,9 @@ impl Cluster {
     /// Returns the metadata nodes and the progress of any membership change.
     #[boxed]
     pub async fn members(&self) -> Result<MembersReport, Error> {
-        Ok(call!(
-            self.metadata,
-            DIRECTORY,
-            Read,
-            MembershipClient::get_members,
-            v1::Empty {},
-            level::MEMBERS
-        )
-        .await?
-        .into())
+        Ok(call!(self.metadata, DIRECTORY, Read, MembershipClient::get_members, v1::Empty {})
+            .await?
+            .into())
     }
 
     /// Replaces a member, given by ID or address, with a node that has joined. Returns the departing nodes, which
@@ -62,15 +55,9 @@ impl Cluster {
         replace: bool,
     ) -> Result<Vec<NodeId>, Error> {
         let request = v1::ChangeMembersRequest { nodes, replace };
-        let response = call!(
-            self.metadata,
-            DIRECTORY,
-            Write,
-            MembershipClient::change_members,
-            request,
-            level::MEMBERS
-        )
-        .await?;
+        let response =
+            call!(self.metadata, DIRECTORY, Write, MembershipClient::change_members, request)
+                .await?;
         Ok(response.leaving.into_iter().map(NodeId).collect())
     }
 
@@ -121,15 +108,8 @@ impl Cluster {
                 TokenKind::Console(user) => Some(user.to_string()),
             },
         };
-        let response = call!(
-            self.metadata,
-            DIRECTORY,
-            Write,
-            MembershipClient::create_token,
-            request,
-            level::MEMBERS
-        )
-        .await?;
+        let response =
+            call!(self.metadata, DIRECTORY, Write, MembershipClient::create_token, request).await?;
         let public_key = response.public_key.try_into().map_err(|_| {
             Error::invalid("the cluster sent a public key that does not have 32 bytes")
         })?;

@@ -10,7 +10,7 @@ use diagnosis::{RecoveryProgress, RecoveryReport, UnregisteredServer};
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use model::{
     AccountName, Administrative, BlobId, ContainerName, Liveness, Losses, ObjectName, PartitionId,
-    Recovery, Remains, UploadId, Version, VolumeId, level,
+    Recovery, Remains, UploadId, Version, VolumeId,
 };
 use proto::v1::{self, drop_lost_response::Verdict, recoveries_client::RecoveriesClient};
 use serde::Serialize;
@@ -71,15 +71,8 @@ impl Cluster {
     pub async fn backup(
         &self,
     ) -> Result<impl Stream<Item = Result<Bytes, Error>> + Send + use<>, Error> {
-        let messages = call!(
-            self.metadata,
-            DIRECTORY,
-            Read,
-            RecoveriesClient::backup,
-            v1::Empty {},
-            level::MEMBERS
-        )
-        .await?;
+        let messages =
+            call!(self.metadata, DIRECTORY, Read, RecoveriesClient::backup, v1::Empty {}).await?;
         Ok(messages.map(|message| {
             message.map(|message| message.data).map_err(|status| proto::from_status(&status).into())
         }))
@@ -174,16 +167,9 @@ impl Cluster {
             request_id: self.metadata.request_id(),
             volumes: searched.iter().map(|id| id.0).collect(),
         };
-        call!(
-            self.metadata,
-            DIRECTORY,
-            Write,
-            RecoveriesClient::record_salvage,
-            request,
-            level::RECOVERY_STEPS
-        )
-        .await
-        .map(drop)
+        call!(self.metadata, DIRECTORY, Write, RecoveriesClient::record_salvage, request)
+            .await
+            .map(drop)
     }
 
     /// Lists a page of a partition's versions and open uploads that cannot be read. With `applies`, also drops those
@@ -201,12 +187,10 @@ impl Cluster {
         let left = v1::Losses::from(left).into();
         let request = v1::DropLostRequest { partition: id.0, from: from.0.to_vec(), left, force };
         let route = CallRoute::Partition(id);
-        let level = level::RECOVERY_STEPS;
         let page = if applies {
-            call!(self.metadata, route, Write, RecoveriesClient::drop_lost, request, level).await?
+            call!(self.metadata, route, Write, RecoveriesClient::drop_lost, request).await?
         } else {
-            call!(self.metadata, route, Read, RecoveriesClient::plan_drop_lost, request, level)
-                .await?
+            call!(self.metadata, route, Read, RecoveriesClient::plan_drop_lost, request).await?
         };
         let next = BlobId::try_from(&page.next[..]).ok().map(|blob| (blob, page.left().into()));
         let entries = page.entries.into_iter().map(lost_entry).collect::<Result<_, _>>()?;
@@ -223,8 +207,7 @@ impl Cluster {
             CallRoute::Partition(id),
             Read,
             RecoveriesClient::get_recovery,
-            request,
-            level::MEMBERS
+            request
         )
         .await
     }
@@ -253,8 +236,7 @@ impl Cluster {
                     CallRoute::Partition(id),
                     Write,
                     RecoveriesClient::finish_recovery,
-                    request,
-                    level::MEMBERS
+                    request
                 )
                 .await?;
             }
@@ -281,16 +263,9 @@ impl Cluster {
             account: account.to_string(),
             container: container.to_string(),
         };
-        call!(
-            self.metadata,
-            DIRECTORY,
-            Read,
-            RecoveriesClient::claim_recovered,
-            request,
-            level::RECOVERY_CLAIMS
-        )
-        .await
-        .map(drop)
+        call!(self.metadata, DIRECTORY, Read, RecoveriesClient::claim_recovered, request)
+            .await
+            .map(drop)
     }
 
     /// Returns a page of a partition's blobs that the backup does not reference, and the start of the next page. For

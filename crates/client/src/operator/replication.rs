@@ -13,7 +13,7 @@ use futures::TryStreamExt;
 use model::{
     AccountName, Change, ChangesQuery, ContainerEntry, ContainerName, ErrorKind, JobId, ObjectName,
     ReplicaRefusal, ReplicaStatus, ReplicationRule, ReplicationState, ReplicationStatus,
-    ReplicationStep, Subject, UserName, level::REPLICATION,
+    ReplicationStep, Subject, UserName,
 };
 use proto::{
     convert::replication_state_from,
@@ -37,15 +37,14 @@ macro_rules! replication_call {
         let (account, container) = ($handle.account.to_string(), $handle.container.to_string());
         let request = proto::v1::$request { account, container, $($fields)* };
         $crate::rpc::metadata::call!(
-            metadata, route, $effect, $client::$method, request, model::level::REPLICATION
+            metadata, route, $effect, $client::$method, request
         )
         .await
     }};
 }
 pub(crate) use replication_call;
 
-/// The replication API of one container, from [`Client::replication`]. Changes need the role `admin` and feature
-/// level 12.
+/// The replication API of one container, from [`Client::replication`]. Changes need the role `admin`.
 #[derive(Clone)]
 pub struct Replication {
     pub(crate) client: Arc<ClientContext>,
@@ -63,12 +62,8 @@ pub struct Replications {
 }
 
 impl Replications {
-    /// Adds the containers of a response, and returns where the listing resumes. Older releases have no such containers.
-    fn add(&mut self, response: Result<v1::Replications, Error>) -> Result<Option<Vec<u8>>, Error> {
-        let page = match response {
-            Err(error) if error.needs_level() => return Ok(None),
-            response => response?,
-        };
+    /// Adds the containers of a response, and returns where the listing resumes.
+    fn add(&mut self, page: v1::Replications) -> Result<Option<Vec<u8>>, Error> {
         for source in page.sources {
             self.sources.push(source.try_into()?);
         }
@@ -85,15 +80,9 @@ impl Replications {
             let mut after = None;
             loop {
                 let request = v1::ListReplicationsRequest { kind: kind.into(), after };
-                let page = call!(
-                    metadata,
-                    DIRECTORY,
-                    Read,
-                    ReplicationClient::list_replications,
-                    request,
-                    REPLICATION
-                );
-                after = all.add(page.await)?;
+                let page =
+                    call!(metadata, DIRECTORY, Read, ReplicationClient::list_replications, request);
+                after = all.add(page.await?)?;
                 if after.is_none() {
                     break;
                 }
@@ -174,7 +163,7 @@ impl Replication {
         self.set_and_show(Action::Verify(v1::Empty {})).await
     }
 
-    /// Like [`Self::verify`], and reads the data of every compared version on both sides. Needs feature level 13.
+    /// Like [`Self::verify`], and reads the data of every compared version on both sides.
     #[boxed]
     pub async fn verify_data(&self) -> Result<ReplicationStatus, Error> {
         self.set_and_show(Action::VerifyData(v1::Empty {})).await
@@ -292,7 +281,7 @@ impl Replication {
             Read,
             ReplicationClient::show_replication,
             ShowReplicationRequest {}
-        ))?;
+        )?)?;
         Ok(shown)
     }
 

@@ -5,7 +5,7 @@ use crate::{
     rpc::metadata::{CallRoute, call},
 };
 use boxed::boxed;
-use model::{BlobId, ContainerId, ObjectName, PartitionId, Recovery, Remains, level};
+use model::{BlobId, ContainerId, ObjectName, PartitionId, Recovery, Remains};
 use proto::v1::{self, recoveries_client::RecoveriesClient};
 
 #[doc(hidden)]
@@ -39,8 +39,7 @@ impl Cluster {
             CallRoute::Partition(id),
             Read,
             RecoveriesClient::list_unclaimed,
-            request,
-            level::MEMBERS
+            request
         )
         .await?;
         let blobs = page.blobs.into_iter().map(Remains::try_from).collect::<Result<_, _>>()?;
@@ -64,8 +63,7 @@ impl Cluster {
             CallRoute::Slot(container.slot()),
             Read,
             RecoveriesClient::find_deletion,
-            request,
-            level::MEMBERS
+            request
         )
         .await?;
         Ok(response.deleted)

@@ -6,7 +6,7 @@ use crate::{
 };
 use boxed::boxed;
 use futures::future::join_all;
-use model::{ErrorKind, PartitionId, SetId, SetsReport, level};
+use model::{ErrorKind, PartitionId, SetId, SetsReport};
 use proto::v1::{
     self,
     change_sets_request::{Change, Move},
@@ -78,15 +78,8 @@ impl Cluster {
     /// Returns the replica sets, and the running and planned moves of partitions.
     #[boxed]
     pub async fn sets(&self) -> Result<SetsReport, Error> {
-        let report = call!(
-            self.metadata,
-            DIRECTORY,
-            Read,
-            MembershipClient::get_sets,
-            v1::Empty {},
-            level::SETS
-        )
-        .await?;
+        let report =
+            call!(self.metadata, DIRECTORY, Read, MembershipClient::get_sets, v1::Empty {}).await?;
         Ok(SetsReport::try_from(report)?)
     }
 
@@ -94,15 +87,8 @@ impl Cluster {
     #[boxed]
     pub async fn change_sets(&self, order: SetOrder) -> Result<SetsReport, Error> {
         let request = v1::ChangeSetsRequest { change: Some(order.to_change()), plan: false };
-        let report = call!(
-            self.metadata,
-            DIRECTORY,
-            Write,
-            MembershipClient::change_sets,
-            request,
-            level::SETS
-        )
-        .await?;
+        let report =
+            call!(self.metadata, DIRECTORY, Write, MembershipClient::change_sets, request).await?;
         Ok(SetsReport::try_from(report)?)
     }
 
@@ -110,15 +96,8 @@ impl Cluster {
     #[boxed]
     pub async fn plan_sets(&self, order: SetOrder) -> Result<SetsReport, Error> {
         let request = v1::ChangeSetsRequest { change: Some(order.to_change()), plan: true };
-        let report = call!(
-            self.metadata,
-            DIRECTORY,
-            Read,
-            MembershipClient::change_sets,
-            request,
-            level::SETS
-        )
-        .await?;
+        let report =
+            call!(self.metadata, DIRECTORY, Read, MembershipClient::change_sets, request).await?;
         Ok(SetsReport::try_from(report)?)
     }
 }

@@ -8,7 +8,6 @@ use crate::{
 use boxed::boxed;
 use model::{
     AccountName, AccountNumber, ContainerName, ErrorKind, ReplicaStatus, Subject, UserName,
-    error_condition, level,
     sites::{
         AccountMirror, BucketChange, BucketSite, Remote, SharedChange, SharedName, SharedOutcome,
         SharedState, SiteList,
@@ -30,7 +29,7 @@ pub type OrderedChange<'a> = &'a (dyn Fn(&mut AccountMirror) + Sync);
 macro_rules! send {
     ($sites:expr, $effect:ident, $method:ident, $request:expr) => {{
         let metadata = &$sites.client.inner.metadata;
-        call!(metadata, DIRECTORY, $effect, SitesClient::$method, $request, level::SITES).await
+        call!(metadata, DIRECTORY, $effect, SitesClient::$method, $request).await
     }};
 }
 
@@ -48,13 +47,10 @@ pub(super) async fn list(
     account: Option<AccountNumber>,
 ) -> Result<SiteList, Error> {
     let request = v1::ListSitesRequest { account_number: account.map(AccountNumber::get) };
-    match call!(metadata, DIRECTORY, Read, SitesClient::list_sites, request, level::SITES).await {
-        Err(error) if error.needs_level() => Ok(SiteList::default()),
-        response => decode(response?),
-    }
+    decode(call!(metadata, DIRECTORY, Read, SitesClient::list_sites, request).await?)
 }
 
-/// The API for remotes and account mirrors. It needs the role `operator`, and feature level 13.
+/// The API for remotes and account mirrors. It needs the role `operator`.
 #[doc(hidden)]
 #[derive(Clone)]
 pub struct Sites {
@@ -70,7 +66,7 @@ impl Client {
 }
 
 impl Sites {
-    /// Lists the remotes and the mirror of one account, or all. Older releases have none.
+    /// Lists the remotes and the mirror of one account, or all.
     #[boxed]
     pub async fn list(&self, account: Option<AccountNumber>) -> Result<SiteList, Error> {
         list(&self.client.inner.metadata, account).await
@@ -221,7 +217,7 @@ impl Sites {
         send!(self, Write, mark_shared, request).map(drop)
     }
 
-    /// For gateways: records whether the source has suspended the account. Needs feature level 14.
+    /// For gateways: records whether the source has suspended the account.
     #[boxed]
     pub async fn follow_suspension(
         &self,
@@ -230,20 +226,11 @@ impl Sites {
     ) -> Result<(), Error> {
         let request = self.shared_request(mirror, encode(&is_suspended)?);
         let metadata = &self.client.inner.metadata;
-        call!(
-            metadata,
-            DIRECTORY,
-            Write,
-            SitesClient::follow_suspension,
-            request,
-            level::ONE_WRITER
-        )
-        .await
-        .map(drop)
+        call!(metadata, DIRECTORY, Write, SitesClient::follow_suspension, request).await.map(drop)
     }
 
     /// A sentence on each thing that this site has beyond its copy of an account's identities, or of a `bucket`'s
-    /// settings. Older releases name none.
+    /// settings.
     #[boxed]
     pub async fn local_changes(
         &self,
@@ -257,19 +244,7 @@ impl Sites {
         let metadata = &self.client.inner.metadata;
         let handle = bucket.map(|bucket| self.client.handle(account, bucket));
         let route = handle.as_ref().map_or(DIRECTORY, |handle| handle.route());
-        match call!(
-            metadata,
-            route,
-            Read,
-            SitesClient::list_local_changes,
-            request,
-            level::ONE_WRITER
-        )
-        .await
-        {
-            Err(error) if error.needs_level() => Ok(Vec::new()),
-            response => decode(response?),
-        }
+        decode(call!(metadata, route, Read, SitesClient::list_local_changes, request).await?)
     }
 
     fn shared_request(&self, mirror: &AccountMirror, record: Vec<u8>) -> v1::SharedRequest {
@@ -283,7 +258,7 @@ impl Sites {
 }
 
 impl Replication {
-    /// Lets a source take writes again, although its target has replaced it. For operators; needs feature level 13.
+    /// Lets a source take writes again, although its target has replaced it. For operators.
     #[boxed]
     pub async fn unfence(&self) -> Result<(), Error> {
         let metadata = &self.handle.metadata;
@@ -293,17 +268,12 @@ impl Replication {
             bucket: self.handle.container.to_string(),
         };
         let route = self.handle.route();
-        call!(metadata, route, Write, SitesClient::unfence, request, level::SITES).await.map(drop)
+        call!(metadata, route, Write, SitesClient::unfence, request).await.map(drop)
     }
 
-    /// Like [`Self::promote`], but the source goes on taking writes. Needs feature level 13.
+    /// Like [`Self::promote`], but the source goes on taking writes.
     #[boxed]
     pub async fn promote_for_drill(&self) -> Result<ReplicaStatus, Error> {
-        // Older metadata nodes would ignore the field, and the source would stop its writers.
-        let cluster = crate::Cluster { metadata: self.handle.metadata.clone() };
-        if cluster.features().await?.level < level::SITES {
-            return Err(error_condition::needs_level(level::SITES).into());
-        }
         self.promote_as(true).await
     }
 
@@ -326,7 +296,7 @@ impl Replication {
         }
     }
 
-    /// For gateways: what the container keeps about the other site. With older releases it is empty.
+    /// For gateways: what the container keeps about the other site.
     #[doc(hidden)]
     #[boxed]
     pub async fn site(&self) -> Result<BucketSite, Error> {
@@ -336,10 +306,7 @@ impl Replication {
             SitesClient::show_bucket_site,
             ShowBucketSiteRequest {}
         );
-        match response {
-            Err(error) if error.needs_level() => Ok(BucketSite::default()),
-            response => decode(response?),
-        }
+        decode(response?)
     }
 
     /// For gateways: changes the container's part in a mirror, if need be under the `order` of its account's mirror.

@@ -5,7 +5,7 @@ use crate::{
     rpc::metadata::{DIRECTORY, call},
 };
 use boxed::boxed;
-use model::{SpaceReport, UsageReport, level};
+use model::{SpaceReport, UsageReport};
 use proto::v1::{self, upkeep_client::UpkeepClient};
 
 impl Cluster {
@@ -15,8 +15,7 @@ impl Cluster {
     pub async fn usage(&self, limit: u32) -> Result<UsageReport, Error> {
         let request = v1::GetUsageRequest { limit };
         let report =
-            call!(self.metadata, DIRECTORY, Read, UpkeepClient::get_usage, request, level::USAGE)
-                .await?;
+            call!(self.metadata, DIRECTORY, Read, UpkeepClient::get_usage, request).await?;
         Ok(report.try_into()?)
     }
 
@@ -25,8 +24,7 @@ impl Cluster {
     pub async fn space(&self) -> Result<SpaceReport, Error> {
         let request = v1::Empty {};
         let report =
-            call!(self.metadata, DIRECTORY, Read, UpkeepClient::get_space, request, level::USAGE)
-                .await?;
+            call!(self.metadata, DIRECTORY, Read, UpkeepClient::get_space, request).await?;
         Ok(report.try_into()?)
     }
 
@@ -35,15 +33,8 @@ impl Cluster {
     #[boxed]
     pub async fn measure_space(&self) -> Result<SpaceReport, Error> {
         let request = v1::Empty {};
-        let report = call!(
-            self.metadata,
-            DIRECTORY,
-            Read,
-            UpkeepClient::measure_space,
-            request,
-            level::USAGE
-        )
-        .await?;
+        let report =
+            call!(self.metadata, DIRECTORY, Read, UpkeepClient::measure_space, request).await?;
         Ok(report.try_into()?)
     }
 }

@@ -3,12 +3,12 @@
 use crate::{
     Cluster, Error,
     operator::cluster::MAX_CONCURRENT_NODES,
-    rpc::metadata::{MAX_MESSAGE_BYTES, explain_older_release, with_level},
+    rpc::metadata::{MAX_MESSAGE_BYTES, with_level},
 };
 use boxed::boxed;
 use diagnosis::Survey;
 use futures::{StreamExt, stream};
-use model::{Backoff, Node, NodeId, Upkeep, level};
+use model::{Backoff, Node, NodeId, Upkeep};
 use proto::v1::{self, upkeep_client::UpkeepClient};
 use std::{collections::BTreeSet, time::Duration};
 use tokio::time::{Instant, sleep};
@@ -182,7 +182,6 @@ impl Cluster {
                 .max_decoding_message_size(MAX_MESSAGE_BYTES)
                 .get_upkeep(with_level(request))
                 .await
-                .map_err(|status| explain_older_release(status, level::MAINTENANCE))
         };
         let response = self.metadata.attempt(&node.address, self.status_deadline(), &send).await;
         let report = response.map_err(|failure| failure.error)?;

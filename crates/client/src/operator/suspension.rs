@@ -5,11 +5,11 @@ use crate::{
     rpc::metadata::{DIRECTORY, call},
 };
 use boxed::boxed;
-use model::{AccountName, level};
+use model::AccountName;
 use proto::v1::{self, users_client::UsersClient};
 
 impl Client {
-    /// Suspends an account, or lifts its suspension. For operators; needs feature level 13.
+    /// Suspends an account, or lifts its suspension. For operators.
     ///
     /// Within five seconds, only operators and resellers reach the account, and the tokens and sessions of its users
     /// and IAM roles have ended. No data is deleted, and background jobs continue.
@@ -30,13 +30,12 @@ impl Client {
             suspended,
             grants_only: false,
         };
-        call!(metadata, DIRECTORY, Write, UsersClient::set_suspended, request, level::SUSPENSIONS)
-            .await?;
+        call!(metadata, DIRECTORY, Write, UsersClient::set_suspended, request).await?;
         Ok(())
     }
 
     /// Lets an account with the name of a deleted one reach other accounts, and so use all that they have granted to
-    /// that name. For operators. Needs feature level 13.
+    /// that name. For operators.
     ///
     /// # Errors
     /// [`Error::NoSuchAccount`] if the account does not exist, and never had a user.
@@ -50,8 +49,7 @@ impl Client {
             suspended: false,
             grants_only: true,
         };
-        call!(metadata, DIRECTORY, Write, UsersClient::set_suspended, request, level::SUSPENSIONS)
-            .await?;
+        call!(metadata, DIRECTORY, Write, UsersClient::set_suspended, request).await?;
         Ok(())
     }
 
@@ -59,9 +57,6 @@ impl Client {
     #[boxed]
     pub async fn suspended_accounts(&self) -> Result<Vec<AccountName>, Error> {
         let mut accounts: Vec<AccountName> = Vec::new();
-        if self.cluster().features().await?.level < level::SUSPENSIONS {
-            return Ok(accounts);
-        }
         let metadata = &self.inner.metadata;
         loop {
             let after = accounts.last().map(ToString::to_string);
@@ -78,26 +73,12 @@ impl Client {
         }
     }
 
-    /// Whether an account is suspended. For daemons. Works with metadata nodes of older releases too.
+    /// Whether an account is suspended. For daemons.
     #[boxed]
     pub async fn is_account_suspended(&self, account: &AccountName) -> Result<bool, Error> {
         let request = v1::IsAccountSuspendedRequest { name: account.to_string() };
-        let response = call!(
-            self.inner.metadata,
-            DIRECTORY,
-            Read,
-            UsersClient::is_account_suspended,
-            request,
-            level::SUSPENSIONS
-        );
-        match response.await {
-            Ok(response) => Ok(response.suspended),
-            Err(error) if error.needs_level() => {
-                // The older node may have been left out of an upgrade. Only the leader knows the feature level.
-                let has_suspensions = self.cluster().features().await?.level >= level::SUSPENSIONS;
-                if has_suspensions { Err(error) } else { Ok(false) }
-            }
-            Err(error) => Err(error),
-        }
+        let response =
+            call!(self.inner.metadata, DIRECTORY, Read, UsersClient::is_account_suspended, request);
+        Ok(response.await?.suspended)
     }
 }

@@ -8,7 +8,7 @@ use crate::{
     },
 };
 use boxed::boxed;
-use model::{AccountName, Role, User, UserDetails, UserKey, UserName, iam::Protocol, level};
+use model::{AccountName, Role, User, UserDetails, UserKey, UserName, iam::Protocol};
 use proto::{
     convert::role_to,
     v1::{self, users_client::UsersClient},
@@ -169,7 +169,7 @@ impl Users {
     }
 
     /// Suspends a user, or lifts the suspension. Within five seconds, no credential of a suspended user works, and its
-    /// tokens and sessions have ended. Needs feature level 13.
+    /// tokens and sessions have ended.
     ///
     /// # Errors
     /// [`Error::Conflict`] for the last operator who can log in.
@@ -182,15 +182,7 @@ impl Users {
             suspended,
             grants_only: false,
         };
-        call!(
-            self.metadata,
-            DIRECTORY,
-            Write,
-            UsersClient::set_suspended,
-            request,
-            level::SUSPENSIONS
-        )
-        .await?;
+        call!(self.metadata, DIRECTORY, Write, UsersClient::set_suspended, request).await?;
         Ok(())
     }
 

@@ -209,12 +209,4 @@ impl WrittenBlob {
         }
         outcome
     }
-
-    /// The name of [`Self::commit_or_abort`] in release 0.2.
-    pub async fn conclude(
-        self,
-        store: impl Future<Output = Result<bool, model::Error>>,
-    ) -> Result<bool, model::Error> {
-        self.commit_or_abort(store).await
-    }
 }

@@ -7,7 +7,7 @@ use crate::{
         capabilities::volumes_with_capabilities, container_handle::ContainerHandle, metadata::call,
     },
 };
-use model::{Object, ObjectName, SmallPlace, Which, level};
+use model::{Object, ObjectName, SmallPlace, Which};
 use proto::{
     convert::rules_to,
     v1::{self, metadata_client::MetadataClient},
@@ -99,12 +99,7 @@ pub(crate) async fn fetch_metadata(
 ) -> Result<Object, Error> {
     let request = v1::LocateRequest { markers, ..base_request(handle, object, which) };
     let (metadata, route) = (&handle.metadata, handle.route());
-    let response = if request.null || markers {
-        call!(metadata, route, Read, MetadataClient::show_revision, request, level::VERSIONS)
-            .await?
-    } else {
-        call!(metadata, route, Read, MetadataClient::show_object, request).await?
-    };
+    let response = call!(metadata, route, Read, MetadataClient::show_object, request).await?;
     Ok(response.try_into()?)
 }
 
@@ -179,12 +174,7 @@ pub(crate) async fn locate_with_hint(
         ..base_request(handle, object, which)
     };
     let (metadata, route, sent_at) = (&handle.metadata, handle.route(), Instant::now());
-    let response = if request.null {
-        call!(metadata, route, Read, MetadataClient::locate_revision, request, level::VERSIONS)
-            .await?
-    } else {
-        call!(metadata, route, Read, MetadataClient::locate, request).await?
-    };
+    let response = call!(metadata, route, Read, MetadataClient::locate, request).await?;
     LocatedRevision::from_response(response, sent_at)
 }
 

@@ -11,7 +11,7 @@ use crate::{
     },
 };
 use futures::{Stream, stream};
-use model::{Extent, ObjectEntry, Part, level};
+use model::{Extent, ObjectEntry, Part};
 use proto::v1::{self, locate_parts_request as request, uploads_client::UploadsClient};
 use std::ops::Range;
 use tokio::time::Instant;
@@ -135,8 +135,7 @@ impl PartPager {
         };
         let handle = &self.upload.handle;
         let (metadata, route, sent_at) = (&handle.metadata, handle.route(), Instant::now());
-        let response =
-            call!(metadata, route, Read, UploadsClient::locate_parts, request, level::UPLOADS);
+        let response = call!(metadata, route, Read, UploadsClient::locate_parts, request);
         let response = response.await?;
         let parts =
             response.parts.into_iter().map(parse_part_location).collect::<Result<Vec<_>, _>>()?;

@@ -18,7 +18,7 @@ use std::{sync::Arc, time::Duration};
 /// Maximum number of blobs that a download protects from deletion.
 const MAX_KEPT_BLOBS: usize = 1024;
 
-/// Retry delay after a failed `keep_content` call. Older metadata nodes reject the call.
+/// Retry delay after a failed `keep_content` call.
 const KEEP_RETRY_DELAY: Duration = Duration::from_secs(20);
 
 /// The metadata calls for one version.

@@ -103,7 +103,7 @@ pub(crate) enum CallEffect {
 }
 
 /// Sends a metadata RPC with routing and retries: `call!(metadata, route, effect, Client::method, request)`. For a
-/// request unknown to release 0.1, pass the feature level that it needs as the last argument.
+/// request that the previous release does not know, pass the feature level that it needs as the last argument.
 macro_rules! call {
     ($metadata:expr, $route:expr, $effect:ident, $client:ident :: $method:ident, $request:expr
      $(, $level:expr)?) => {{
@@ -123,7 +123,7 @@ macro_rules! call {
 }
 pub(crate) use call;
 
-/// Adds the feature level header, which distinguishes this client from release 0.1.
+/// Adds the feature level header, which tells a server this client's release.
 pub(crate) fn with_level<T>(message: T) -> Request<T> {
     let mut request = Request::new(message);
     request.metadata_mut().insert(proto::LEVEL_HEADER, model::level::HIGHEST.into());

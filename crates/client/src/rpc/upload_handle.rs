@@ -4,7 +4,7 @@ use crate::{
     Error,
     rpc::{container_handle::ContainerHandle, metadata::call},
 };
-use model::{ObjectName, Subject, UploadId, level};
+use model::{ObjectName, Subject, UploadId};
 use proto::v1::{self, uploads_client::UploadsClient};
 
 /// A multipart upload, with the container and the name of the object that it will create.
@@ -36,8 +36,7 @@ impl UploadHandle {
             request_id: metadata.request_id(),
             upload: Some(self.message()),
         };
-        let response =
-            call!(metadata, route, Write, UploadsClient::abort_upload, request, level::UPLOADS);
+        let response = call!(metadata, route, Write, UploadsClient::abort_upload, request);
         response.await.map(drop).map_err(upload_error)
     }
 }

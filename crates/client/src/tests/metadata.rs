@@ -3,7 +3,7 @@
 mod caller;
 mod small;
 
-use crate::{Client, Condition, Error, Precondition, Versioning};
+use crate::{Client, Error, Precondition};
 use futures::{FutureExt, future::BoxFuture};
 use model::{ClusterMap, ErrorKind, Policy, Subject};
 use parking_lot::Mutex;
@@ -31,8 +31,6 @@ const MAP_TIME: u64 = 1_700_000_000_000_000;
 enum ScriptedAction {
     Respond,
     Reject(ErrorKind, Subject),
-    /// Rejects the call like release 0.1, without the feature level header.
-    RejectAsOldRelease(ErrorKind),
     RedirectTo(&'static str),
     /// Simulates a broken connection: the outcome is unknown.
     Disconnect,
@@ -67,11 +65,6 @@ impl ServerScript {
             ScriptedAction::Hang => std::future::pending().await,
             ScriptedAction::Reject(kind, subject) => {
                 Err(proto::to_status(&model::Error::new(kind, subject, "as the script says")))
-            }
-            ScriptedAction::RejectAsOldRelease(kind) => {
-                let mut status = proto::to_status(&model::Error::new(kind, Subject::Request, "no"));
-                status.metadata_mut().remove(proto::LEVEL_HEADER);
-                Err(status)
             }
             ScriptedAction::RedirectTo(leader) => {
                 let mut status = proto::to_status(&model::Error::unavailable("not the leader"));
@@ -618,29 +611,14 @@ async fn abort_determines_the_outcome_of_a_commit() {
     assert!(matches!(error, Error::Precondition(_)), "{error:?}");
 }
 
-#[tokio::test]
-async fn errors_from_release_0_1_advise_an_upgrade() {
-    let (client, script) = ready_client([
-        ("store_object", ScriptedAction::RejectAsOldRelease(ErrorKind::Denied)),
-        ("store_object", ScriptedAction::Reject(ErrorKind::Denied, Subject::Request)),
-        ("create_container", ScriptedAction::RejectAsOldRelease(ErrorKind::Invalid)),
-        ("create_container", ScriptedAction::RejectAsOldRelease(ErrorKind::Invalid)),
-    ])
-    .await;
-    let stones = client.container(&account(), &"stones".parse().unwrap());
-    let put = || stones.put_object(&"o".parse().unwrap(), "").condition(Condition::Absent);
-    let error = put().await.unwrap_err();
-    assert_eq!(error.kind(), ErrorKind::Unavailable);
-    assert!(error.to_string().contains("level 2, and a metadata node runs an older"), "{error}");
-    assert_eq!(script.methods(), ["prepare", "store_object", "abort"]);
-    assert_eq!(
-        put().await.unwrap_err().kind(),
-        ErrorKind::Denied,
-        "a current server's denial is genuine"
-    );
-
-    let create = |versioning| stones.create_container().versioning(versioning);
-    let error = create(Versioning::Newest(3)).await.unwrap_err();
-    assert!(error.to_string().contains("level 3, and a metadata node runs an older"), "{error}");
-    assert_eq!(create(Versioning::Keep(3)).await.unwrap_err().kind(), ErrorKind::Invalid);
+#[test]
+fn a_denial_by_the_previous_release_advises_an_upgrade() {
+    use model::level::{FLOOR, HIGHEST};
+    for (sender, kind) in [(FLOOR, ErrorKind::Unavailable), (HIGHEST, ErrorKind::Denied)] {
+        let denial = model::Error::new(ErrorKind::Denied, Subject::Request, "no");
+        let mut status = proto::to_status(&denial);
+        status.metadata_mut().insert(proto::LEVEL_HEADER, sender.into());
+        let explained = crate::rpc::metadata::explain_older_release(status, HIGHEST);
+        assert_eq!(proto::from_status(&explained).kind, kind);
+    }
 }

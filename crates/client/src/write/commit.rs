@@ -16,7 +16,7 @@ use crate::{
 use model::{
     BlobId, Cause, Condition, ContentId, Description, EncryptionMark, Extent, Hash, Lock,
     MAX_CONDITIONS, Notes, ObjectName, PolicyName, Precondition, Properties, Protection, Version,
-    VersionId, level,
+    VersionId,
 };
 use proto::{
     convert::{conditions_to, id_from, lock_to, properties_to, protection_to, rules_to},
@@ -34,7 +34,7 @@ pub(crate) struct CommitOptions {
     pub(crate) content: Option<ContentId>,
     pub(crate) mode: CommitMode,
     pub(crate) description: Option<Description>,
-    /// The media type in the flat form of release 0.1, which may include attributes for listings, such as
+    /// The media type in the flat form, which may include attributes for listings, such as
     /// `;swift_bytes=9`.
     pub(crate) mime_type: Option<String>,
     pub(crate) delete_at: Option<u64>,
@@ -56,7 +56,7 @@ impl CommitOptions {
         EncryptionMark::new(self.is_encrypted())
     }
 
-    /// Whether release 0.1 supports all of these options.
+    /// Whether a `Commit` request can carry all of these options.
     pub(crate) fn are_plain(&self) -> bool {
         self.description.is_none()
             && self.conditions.is_empty()
@@ -105,7 +105,7 @@ impl CommitOptions {
     }
 }
 
-/// Whether the flat form of release 0.1 (a media type and properties) can represent all of this metadata.
+/// Whether the flat form (a media type and properties) can represent all of this metadata.
 fn is_flat(description: &Description) -> bool {
     description.tags.is_empty()
         && description.checksum.is_none()
@@ -192,8 +192,7 @@ impl CommitOutcome {
     }
 }
 
-/// A commit request without its ID. Every release accepts `Plain`, at every feature level; `Full` needs feature level
-/// 2.
+/// A commit request without its ID. Only `Plain` can append.
 #[derive(Clone)]
 enum CommitMessage {
     Plain(Box<v1::CommitRequest>),
@@ -215,8 +214,7 @@ impl CommitMessage {
             }
             Self::Full(mut request) => {
                 request.request_id = request_id;
-                let level = if request.lock.is_some() { level::LOCKS } else { level::VERSIONS };
-                call!(metadata, route, Write, MetadataClient::store_object, *request, level).await
+                call!(metadata, route, Write, MetadataClient::store_object, *request).await
             }
         }
     }

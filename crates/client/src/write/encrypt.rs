@@ -15,7 +15,7 @@ use crate::{
 use bytes::{BufMut, Bytes, BytesMut};
 use cipher::{Encryptor, Format, SEGMENT_BYTES, StreamId, StreamKey, WrappingKey};
 use futures::stream;
-use model::{ErrorCondition, Hash, ObjectName, UploadId, level};
+use model::{ErrorCondition, Hash, ObjectName, UploadId};
 use multimd5::{Hashers, Md5Stream};
 use proto::v1::{self, data_keys_client::DataKeysClient};
 use std::{
@@ -58,10 +58,9 @@ impl KeySource {
             upload,
             part_number,
         };
-        let (metadata, level) = (&handle.metadata, level::AUTHENTICATED_ENCRYPTION);
+        let metadata = &handle.metadata;
         let v1::StreamKey { sealed, salt, key } =
-            call!(metadata, DIRECTORY, Read, DataKeysClient::generate_data_key, request, level)
-                .await?;
+            call!(metadata, DIRECTORY, Read, DataKeysClient::generate_data_key, request).await?;
         match (sealed, salt.try_into(), key.try_into()) {
             (Some(sealed), Ok(salt), Ok(key)) => Ok(StreamKey { sealed: sealed.into(), salt, key }),
             _ => Err(Error::internal("a metadata node returned a malformed key")),
@@ -75,16 +74,12 @@ pub(crate) fn needs_encryption(error: &Error) -> bool {
     error.condition() == Some(ErrorCondition::NeedsEncryption)
 }
 
-/// Returns a key with which to repeat a write that [`needs_encryption`], or its `rejection` below feature level 12.
+/// Returns a key with which to repeat a write that [`needs_encryption`].
 pub(crate) async fn default_key(
     handle: &ContainerHandle,
     object: &ObjectName,
-    rejection: Error,
 ) -> Result<StreamKey, Error> {
-    match KeySource::Cluster(None).generate(handle, object).await {
-        Err(error) if error.needs_level() => Err(rejection),
-        outcome => outcome,
-    }
+    KeySource::Cluster(None).generate(handle, object).await
 }
 
 /// The size and the digests of an upload's plaintext.

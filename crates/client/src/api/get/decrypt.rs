@@ -14,7 +14,7 @@ use crate::{
 use bytes::Bytes;
 use cipher::{DataKey, Decryptor, Format, StreamId, StreamRange};
 use futures::{Stream, StreamExt, TryFutureExt, TryStreamExt, stream};
-use model::{Encryption, KeyHolder, Object, Part, Which, level};
+use model::{Encryption, KeyHolder, Object, Part, Which};
 use parking_lot::Mutex;
 use proto::v1::{self, data_keys_client::DataKeysClient};
 use std::{ops::Range, sync::Arc};
@@ -79,9 +79,8 @@ impl OpenObject {
     /// Returns the key of the version that `which` selects now, if that is this version's key.
     async fn fetch_key(&self, which: Which) -> Result<Option<DataKey>, Error> {
         let request = base_request(&self.handle, &self.object().entry.name, which);
-        let (metadata, level) = (&self.handle.metadata, level::AUTHENTICATED_ENCRYPTION);
-        let response =
-            call!(metadata, DIRECTORY, Read, DataKeysClient::get_data_key, request, level);
+        let metadata = &self.handle.metadata;
+        let response = call!(metadata, DIRECTORY, Read, DataKeysClient::get_data_key, request);
         let v1::DataKey { sealed, key } = match response.await {
             Err(Error::NoSuchObject(_)) => return Ok(None),
             Err(Error::Denied(_)) if which != self.which => return Ok(None),

@@ -10,7 +10,7 @@ use crate::{
     },
     write::commit::CommitOptions,
 };
-use model::{AccountName, Checksum, ContainerName, ObjectName, Part, UploadId, level};
+use model::{AccountName, Checksum, ContainerName, ObjectName, Part, UploadId};
 use multimd5::Md5;
 use proto::{
     convert::rules_to,
@@ -125,7 +125,7 @@ impl UploadCompletion {
                 delete_at: options.delete_at,
                 cause: options.cause.clone().map(Into::into),
             };
-            call!(metadata, route, Write, UploadsClient::complete_upload, request, level::UPLOADS)
+            call!(metadata, route, Write, UploadsClient::complete_upload, request)
         };
         ids.send(send).await.map_err(upload_error)
     }

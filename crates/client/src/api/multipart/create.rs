@@ -11,7 +11,7 @@ use crate::{
 };
 use model::{
     AccountName, ContainerName, Description, JobId, Lock, ObjectName, PolicyName, Protection,
-    UploadId, UserName, level,
+    UploadId, UserName,
 };
 use proto::{
     convert::{lock_to, protection_to},
@@ -110,7 +110,7 @@ impl CreateUpload {
             Some(key_source) => key_source.generate(&self.handle, &self.object).await?,
             None => match self.send().await {
                 Err(error) if needs_encryption(&error) && !has_key => {
-                    default_key(&self.handle, &self.object, error).await?
+                    default_key(&self.handle, &self.object).await?
                 }
                 outcome => return outcome,
             },
@@ -123,8 +123,7 @@ impl CreateUpload {
     pub(crate) async fn send(&self) -> Result<UploadId, Error> {
         let (metadata, route, request) =
             (&self.handle.metadata, self.handle.route(), self.request.clone());
-        let response =
-            call!(metadata, route, Write, UploadsClient::create_upload, request, level::UPLOADS);
+        let response = call!(metadata, route, Write, UploadsClient::create_upload, request);
         Ok(UploadId::try_from(&response.await?.upload[..])?)
     }
 }

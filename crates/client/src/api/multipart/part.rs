@@ -23,7 +23,7 @@ use crate::{
 use cipher::{DataKey, StreamId, StreamKey};
 use model::{
     AccountName, ContainerName, Description, Encryption, EncryptionMark, Extent, JobId, Label,
-    Part, PolicyName, Upload, level,
+    Part, PolicyName, Upload,
 };
 use proto::{
     convert::part_number,
@@ -251,10 +251,7 @@ impl NewPart {
         };
         let send = |metadata: Arc<MetadataRpc>| {
             let (route, request) = (handle.route(), request.clone());
-            async move {
-                call!(metadata, route, Write, UploadsClient::store_part, request, level::UPLOADS)
-                    .await
-            }
+            async move { call!(metadata, route, Write, UploadsClient::store_part, request).await }
         };
         Ok(commit_or_abort(handle, &blobs, orphans, send)
             .await

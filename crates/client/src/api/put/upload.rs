@@ -73,7 +73,7 @@ impl PutSettings {
         }
         let prepared = match self.prepare(source.size, self.options.is_encrypted()).await {
             Err(error) if self.should_encrypt_after(&error) => {
-                let key = Box::pin(default_key(&self.handle, &self.object, error)).await?;
+                let key = Box::pin(default_key(&self.handle, &self.object)).await?;
                 source = self.encrypt(source, key, &mut finalizer);
                 self.prepare(source.size, true).await?
             }
@@ -195,15 +195,13 @@ impl PutSettings {
         loop {
             let commit = self.build_commit(incarnation, bytes.len() as u64, uploaded, description);
             let mut write = SmallWrite::new(&self.client, commit, bytes, self.autocreate);
-            let rejection = match write.run().await {
-                Err(error) if self.should_encrypt_after(&error) => error,
-                outcome => {
-                    finalizer.timer.end_stage(|s| &mut s.commit);
-                    return Ok(self.finish(uploaded, outcome?));
-                }
-            };
+            let outcome = write.run().await;
+            if !outcome.as_ref().is_err_and(|error| self.should_encrypt_after(error)) {
+                finalizer.timer.end_stage(|s| &mut s.commit);
+                return Ok(self.finish(uploaded, outcome?));
+            }
             (bytes, description) = write.into_input();
-            let key = Box::pin(default_key(&self.handle, &self.object, rejection)).await?;
+            let key = Box::pin(default_key(&self.handle, &self.object)).await?;
             uploaded.md5.get_or_insert_with(|| md5_of(&bytes));
             let source = self.encrypt(bytes.into(), key, &mut finalizer);
             (bytes, uploaded.hash) = source.read_all(cipher::stored_size(size)).await?;

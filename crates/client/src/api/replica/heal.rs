@@ -13,7 +13,7 @@ use crate::{
 use boxed::boxed;
 use model::{
     BlobId, ContainerId, DataCheck, EncryptionMark, FooterMark, HEALING_SESSION, Hash, JobId,
-    Label, LostCursor, Object, Version, VersionPosition, Which, level::HEALING,
+    Label, LostCursor, Object, Version, VersionPosition, Which,
 };
 use proto::v1::{self, directory_client::DirectoryClient, replicas_client::ReplicasClient};
 use std::{collections::BTreeSet, sync::Arc};
@@ -138,13 +138,12 @@ impl Replication {
         };
         let route = handle.route();
         let send = |metadata: Arc<crate::rpc::metadata::MetadataRpc>| async move {
-            call!(metadata, route, Write, ReplicasClient::heal_data, request.clone(), HEALING).await
+            call!(metadata, route, Write, ReplicasClient::heal_data, request.clone()).await
         };
         commit_or_abort(handle, &[prepared.blob], orphans, send).await.map(drop)
     }
 
-    /// Records the hash of the stored bytes that a version without a hash had at its time `modified`. Does nothing
-    /// below feature level 13.
+    /// Records the hash of the stored bytes that a version without a hash had at its time `modified`.
     #[boxed]
     pub async fn record_mirror_hash(
         &self,
@@ -162,14 +161,9 @@ impl Replication {
             hash: hash.0.to_vec(),
             modified,
         };
-        // The partition decides, because the level in the cached map is outdated just after an upgrade.
         let route = self.handle.route();
-        match call!(metadata, route, Write, ReplicasClient::record_mirror_hash, request, HEALING)
-            .await
-        {
-            Err(error) if !error.needs_level() => Err(error),
-            _ => Ok(()),
-        }
+        call!(metadata, route, Write, ReplicasClient::record_mirror_hash, request).await?;
+        Ok(())
     }
 
     /// Whether such a hash is recorded for the version's present data.

@@ -5,10 +5,9 @@ use crate::{
     Error,
     rpc::metadata::{MetadataRpc, NodeChannel},
 };
-use model::{AccessKeyId, PartitionId, SecretKey, error_condition::node_needs_level, level};
+use model::{AccessKeyId, PartitionId, SecretKey};
 use proto::v1::{self, users_client::UsersClient};
 use tokio::time::Instant;
-use tonic::{Code, Status};
 
 /// Begins the error of a login that got no definite response.
 pub(super) const NO_LOGIN: &str = "cannot log in: check that the store runs, and that the address is \
@@ -28,8 +27,7 @@ pub(super) async fn log_in(
     let try_server = |address: String| async move {
         let send = |channel: NodeChannel| async move {
             let mut users = UsersClient::new(channel);
-            let asked = users.get_login_challenge(v1::Empty {}).await;
-            let challenge = asked.map_err(explain_older_node)?.into_inner().challenge;
+            let challenge = users.get_login_challenge(v1::Empty {}).await?.into_inner().challenge;
             let proof = transport::login_proof(id.as_str(), secret, &challenge);
             let request = v1::AccessKeyLoginRequest { id: id.to_string(), challenge, proof };
             users.login_with_access_key(request).await
@@ -43,13 +41,4 @@ pub(super) async fn log_in(
         }
         Err(failure) => Err(failure.or_unavailable(NO_LOGIN)),
     }
-}
-
-/// Anybody may ask for a challenge, so a node that demands authentication does not know the call.
-fn explain_older_node(status: Status) -> Status {
-    let is_unknown_call = matches!(status.code(), Code::Unauthenticated | Code::PermissionDenied);
-    if is_unknown_call && proto::level_of(&status).is_some() {
-        return proto::to_status(&node_needs_level(level::KEY_LOGINS));
-    }
-    status
 }

@@ -18,7 +18,7 @@ use std::{
     },
     time::Duration,
 };
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 use transport::{App, BoxIo, Connect, KeyExchange, OlderCallers, Secret, TcpConnector};
 
 const SECRET_KEY: &str = "change-me-now";
@@ -46,7 +46,7 @@ impl Users for LoginServer {
         let Release::Current(secret_key) = self.release else {
             let unknown = model::Error::new(ErrorKind::Unauthenticated, Subject::Request, "no");
             let mut status = proto::to_status(&unknown);
-            status.metadata_mut().insert(proto::LEVEL_HEADER, model::level::KEY_LOGINS.into());
+            status.metadata_mut().insert(proto::LEVEL_HEADER, model::level::FLOOR.into());
             return Err(status);
         };
         let request = request.into_inner();

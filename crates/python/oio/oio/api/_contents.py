@@ -65,12 +65,7 @@ class Contents(Calls):
             info = bucket.stat(name, version=version)
             if info.policy == policy:
                 raise cairn.Conflict(f"{name} already has the policy {policy}")
-            try:
-                change = bucket.change_policy(name, policy, version=info.version, wait=math.inf)
-            except cairn.Unavailable as error:
-                if "needs feature level" not in str(error):
-                    raise
-                return self._created(bucket, name, self._upload_again(bucket, info, policy, kwargs), {"perfdata": None})
+            change = bucket.change_policy(name, policy, version=info.version, wait=math.inf)
             if not change.done:
                 raise cairn.Unavailable(f"the change of policy is queued, but cannot proceed now: {change.stuck}")
             place = bucket.locate(name, version=info.version)
@@ -99,19 +94,6 @@ class Contents(Calls):
             times["ttlb"] = time.monotonic() - start
 
         return _shapes.description(info) | {"container_id": bucket.id.upper(), "ns": self.namespace}, stream()
-
-    def _upload_again(
-        self, bucket: cairn.Container, info: cairn.ObjectInfo, policy: str, kwargs: dict[str, Any]
-    ) -> cairn.Stored:
-        """Replaces the current version with a copy, in a cluster that cannot re-encode yet."""
-        _, pieces = bucket.stream(info.name, version=info.version, read_timeout=self._timeout(kwargs, "read_timeout"))
-        with closing(pieces):
-            return bucket.put(
-                info.name, pieces, policy=policy, if_version=info.version, size=info.size, md5=True, etag=info.md5,
-                media_type=info.media_type, properties=info.properties, headers=info.headers or None,
-                tags=info.tags or None, expires=info.expires, encrypt=info.encrypted,
-                write_timeout=self._timeout(kwargs, "write_timeout"),
-            )
 
     def _created(
         self, bucket: cairn.Container, name: str, stored: cairn.Stored, kwargs: dict[str, Any]
