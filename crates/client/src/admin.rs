@@ -49,7 +49,6 @@ pub use model::{
     ReplicaStatus as ReplicaInfo, ReplicationFailure, ReplicationMode, ReplicationRule,
     ReplicationStatus, Role, SYSTEM_ACCOUNT, SetId, SetReport, SetsReport, Slot, SmallObjects,
     SmallPlace, SpaceForecast, SpaceMeasurement, SpaceReport, SpaceTerm, Suspension, TokenKind,
-    UsageReport, User, UserDetails, Volume, VolumeId, Worker, WorkerChange, WorkerId,
-    WorkerSetting, iam,
+    UsageReport, User, UserDetails, Volume, VolumeId, Worker, WorkerChange, WorkerSetting, iam,
 };
 pub use transport::SealingKey;

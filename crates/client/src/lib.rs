@@ -154,8 +154,8 @@ pub use admin::{
     SYSTEM_ACCOUNT, SealingKey, SearchStatus, SetId, SetOrder, SetReport, SetsReport, Slot,
     SmallObjects, SmallPlace, SpaceForecast, SpaceMeasurement, SpaceReport, SpaceTerm, StopVerdict,
     Survey, Suspension, TokenKind, Topic, UsageReport, User, UserDetails, Users, Verdict, Volume,
-    VolumeId, VolumeRef, WaitingStatus, Warning, Worker, WorkerChange, WorkerHealth, WorkerId,
-    WorkerSetting, advice, iam, problems,
+    VolumeId, VolumeRef, WaitingStatus, Warning, Worker, WorkerChange, WorkerHealth, WorkerSetting,
+    advice, iam, problems,
 };
 #[doc(hidden)]
 pub use requests::{

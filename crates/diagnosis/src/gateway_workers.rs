@@ -1,13 +1,13 @@
 //! The workers that run in gateways. Each gateway reports their state to a metadata node.
 
 use crate::{Survey, Warning, WorkerHealth};
-use model::{Worker, WorkerId};
+use model::Worker;
 
 /// The state of a worker in one gateway.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GatewayWorker {
     /// The worker.
-    pub worker: WorkerId,
+    pub worker: Worker,
     /// The gateway's host and first port.
     pub gateway: String,
     /// Whether a job is running.
@@ -31,26 +31,22 @@ impl GatewayWorker {
 
 impl Survey {
     /// The health of a worker over all gateways.
-    pub(crate) fn gateway_worker(&self, id: WorkerId, reports: &[GatewayWorker]) -> WorkerHealth {
+    pub(crate) fn gateway_worker(&self, id: Worker, reports: &[GatewayWorker]) -> WorkerHealth {
         let mut reports = reports.iter().filter(|report| report.worker == id);
         let trouble = |report: &GatewayWorker| {
             Some(format!("gateway {}: {}", report.gateway, report.trouble.as_ref()?))
         };
         WorkerHealth {
             busy: reports.clone().any(|report| report.busy),
-            paused_until: self.settings.pause_by_id(id, self.time),
-            unit: id.unit(),
             per_second: reports.clone().map(|report| report.per_second).sum(),
-            rate: self.settings.rate_by_id(id),
             trouble: reports.find_map(trouble),
-            // Like the packer, these workers have no passes.
-            ..self.worker(Worker::Packs)
+            ..self.worker(id)
         }
     }
 
     pub(crate) fn gateway_pauses(&self) -> impl Iterator<Item = Warning> {
-        WorkerId::IN_GATEWAYS.iter().filter_map(|&worker| {
-            let until = self.settings.pause_by_id(worker, self.time)?;
+        Worker::IN_GATEWAYS.iter().filter_map(|&worker| {
+            let until = self.settings.pause(worker, self.time)?;
             let seconds = until.saturating_sub(self.time) / 1_000_000;
             Some(Warning::GatewayWorkerPaused { worker, until, seconds })
         })

@@ -10,7 +10,7 @@ pub use status::GoalStatus;
 use crate::{Survey, WorkerHealth, leaders};
 use model::{
     Class, DataKind, Encoding, Failures, Goal, GoalCount, Goals, Method, PolicyName, StoredData,
-    Worker, WorkerId,
+    Worker,
 };
 use std::collections::BTreeMap;
 
@@ -32,26 +32,18 @@ pub(crate) fn implies(first: Failures, second: Failures) -> bool {
 }
 
 impl Survey {
-    /// The health of every worker, including those that [`Worker`] cannot name. Only the ID identifies the worker.
-    #[doc(hidden)]
-    pub fn all_workers(&self, gateways: &[crate::GatewayWorker]) -> Vec<(WorkerId, WorkerHealth)> {
-        let (id, reports) =
-            (WorkerId::Reencode, self.partitions.values().map(|report| &report.reencode));
+    /// The health of every worker, with re-encoding and those in gateways.
+    pub fn all_workers(&self, gateways: &[crate::GatewayWorker]) -> Vec<WorkerHealth> {
+        let reports = self.partitions.values().map(|report| &report.reencode);
         let reencode = WorkerHealth {
             busy: reports.clone().any(|report| report.busy),
-            paused_until: self.settings.pause_by_id(id, self.time),
             trouble: reports.clone().find_map(|report| report.trouble.clone()),
-            unit: id.unit(),
             per_second: reports.map(|report| report.per_second).sum(),
-            rate: self.settings.rate_by_id(id),
             permille: self.goal_statuses().iter().filter_map(GoalStatus::permille).min(),
-            // Like the packer, this worker has no passes.
-            ..self.worker(Worker::Packs)
+            ..self.worker(Worker::Reencode)
         };
-        let others = self.worker_health().into_iter().map(|health| (health.worker.into(), health));
-        let in_gateways =
-            WorkerId::IN_GATEWAYS.iter().map(|&id| (id, self.gateway_worker(id, gateways)));
-        others.chain([(id, reencode)]).chain(in_gateways).collect()
+        let in_gateways = Worker::IN_GATEWAYS.iter().map(|&id| self.gateway_worker(id, gateways));
+        self.worker_health().into_iter().chain([reencode]).chain(in_gateways).collect()
     }
 
     /// The newest goals that any partition's leader knows.
@@ -110,7 +102,7 @@ impl Survey {
             *bytes_by_node.entry(leaders.get(id).map(|leader| leader.0)).or_default() +=
                 self.goal_count(data, goal, method, class).rewrite_bytes;
         }
-        bytes_by_node.into_values().max()?.checked_div(self.settings.rate_by_id(WorkerId::Reencode))
+        bytes_by_node.into_values().max()?.checked_div(self.settings.rate(Worker::Reencode))
     }
 
     /// The goals whose codes fit the cluster now, but not without these volumes.

@@ -7,7 +7,7 @@ mod survey;
 
 use model::{
     AccountName, ContainerName, Failures, Method, PauseReason, PolicyName, ReplicationFailure,
-    Volume, VolumeId, WorkerId,
+    Volume, VolumeId, Worker,
 };
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -266,7 +266,7 @@ pub enum Warning {
     #[serde(rename = "worker_paused")]
     GatewayWorkerPaused {
         /// The worker.
-        worker: WorkerId,
+        worker: Worker,
         /// The end of the pause, in microseconds since 1970.
         until: u64,
         /// The time that is left.
@@ -277,7 +277,7 @@ pub enum Warning {
     #[serde(rename = "worker_failing")]
     GatewayWorkerFailing {
         /// The worker.
-        worker: WorkerId,
+        worker: Worker,
         /// The gateway's host and first port.
         gateway: String,
         /// The cause.

@@ -41,9 +41,14 @@ pub struct WorkerHealth {
 }
 
 impl Survey {
-    /// The health of every worker.
+    /// The health of the workers that a survey describes in full. [`Self::all_workers`] adds the others.
     pub fn worker_health(&self) -> Vec<WorkerHealth> {
-        Worker::ALL.into_iter().map(|worker| self.worker(worker)).collect()
+        let is_added = |worker| worker == Worker::Reencode || Worker::IN_GATEWAYS.contains(&worker);
+        Worker::ALL
+            .into_iter()
+            .filter(|worker| !is_added(*worker))
+            .map(|worker| self.worker(worker))
+            .collect()
     }
 
     /// The health of one worker.

@@ -79,36 +79,52 @@ macro_rules! bytes_id {
 
 bytes_id!(
     /// A cluster's id, chosen at random when the cluster is created.
-    ClusterId, 16, "a cluster id"
+    ClusterId,
+    16,
+    "a cluster id"
 );
 bytes_id!(
     /// A container's id: the BLAKE3 hash of the length-prefixed account name and container name.
-    ContainerId, 32, "a container id"
+    ContainerId,
+    32,
+    "a container id"
 );
 bytes_id!(
     /// A blob's id: two routing bytes (its container's slot) and 14 random bytes.
-    BlobId, 16, "a blob id"
+    BlobId,
+    16,
+    "a blob id"
 );
 bytes_id!(
     /// Identifies an object's data within its container. The writer may choose it; the default is the id of the
     /// blob that the data was first committed with.
-    ContentId, 16, "a content id"
+    ContentId,
+    16,
+    "a content id"
 );
 bytes_id!(
     /// A multipart upload's id: two routing bytes as in a blob id, seven bytes of Raft log time and seven random bytes.
-    UploadId, 16, "an upload id"
+    UploadId,
+    16,
+    "an upload id"
 );
 bytes_id!(
     /// The id of a client's long-running job, chosen at random when the job starts.
-    JobId, 16, "a job id"
+    JobId,
+    16,
+    "a job id"
 );
 bytes_id!(
     /// A client's idempotency key for one mutation. A retry returns the result without applying it again.
-    RequestId, 16, "a request id"
+    RequestId,
+    16,
+    "a request id"
 );
 bytes_id!(
     /// The BLAKE3 hash of an object's data.
-    Hash, 32, "a hash"
+    Hash,
+    32,
+    "a hash"
 );
 
 macro_rules! number_id {
@@ -141,27 +157,33 @@ macro_rules! number_id {
 
 number_id!(
     /// A metadata node. The id is generated with its data directory, so a wiped directory is a new node.
-    NodeId, u64
+    NodeId,
+    u64
 );
 number_id!(
     /// A volume. The directory partition assigns the numbers in order and never reuses one.
-    VolumeId, u32
+    VolumeId,
+    u32
 );
 number_id!(
     /// A shard of the metadata. Partition 0 is the directory, which holds the cluster map and the users.
-    PartitionId, u32
+    PartitionId,
+    u32
 );
 number_id!(
     /// The number of an object version: Raft log time of its commit in microseconds since 1970, in steps of 10.
-    Version, u64
+    Version,
+    u64
 );
 number_id!(
     /// One of the 65,536 slots that container ids hash to. Each partition owns a range of slots.
-    Slot, u16
+    Slot,
+    u16
 );
 number_id!(
     /// A replica set: three or five metadata nodes that hold the same partitions.
-    SetId, u32
+    SetId,
+    u32
 );
 
 impl SetId {

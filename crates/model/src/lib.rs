@@ -122,9 +122,7 @@ pub use maintenance::space::{
 pub use maintenance::stored::{
     DataKind, ExtentUse, GoalCount, HostMargins, LockedData, StoredData,
 };
-pub use maintenance::worker::{
-    Unit, Worker, WorkerChange, WorkerId, WorkerSetting, WorkerSettings,
-};
+pub use maintenance::worker::{Unit, Worker, WorkerChange, WorkerSetting, WorkerSettings};
 pub use name::{
     AccountName, ContainerName, ObjectName, Properties, TEMP_URL_KEYS, check_properties,
 };

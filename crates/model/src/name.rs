@@ -71,15 +71,21 @@ macro_rules! name {
 
 name!(
     /// An account's name: 1 to 256 bytes of UTF-8.
-    AccountName, "an account", 256
+    AccountName,
+    "an account",
+    256
 );
 name!(
     /// A container's name: 1 to 256 bytes of UTF-8.
-    ContainerName, "a bucket", 256
+    ContainerName,
+    "a bucket",
+    256
 );
 name!(
     /// An object's name: 1 to 1024 bytes of UTF-8.
-    ObjectName, "an object", 1024
+    ObjectName,
+    "an object",
+    1024
 );
 
 /// Maximum total size of the keys and values of one object's, container's or account's properties, in bytes.

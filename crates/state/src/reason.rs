@@ -25,7 +25,7 @@ use model::{
     MAX_ACCESS_KEYS, MAX_CHUNK_BLOCKS, MAX_CONDITIONS, MAX_DOCUMENT_BYTES, MAX_GRANTS, MAX_PARTS,
     MAX_SMALL_BYTES, MAX_STEP_NAMES, MAX_WIDTH, Method, NodeId, ObjectName, PartitionId,
     PolicyName, Quota, ReplicaRefusal, Role, SetId, Subject, UploadId, Usage, UserName, Version,
-    VolumeId, Which, Worker, WorkerChange, WorkerId, WriteId,
+    VolumeId, Which, Worker, WorkerChange, WriteId,
     error_condition::{FROZEN_FOR_GOOD, FROZEN_UNTIL_THAWED},
     iam::MAX_IDENTITIES,
 };
@@ -135,8 +135,8 @@ reasons! {
         );
     StaleWorkerStep { worker: Worker } => Conflict, Partition,
         format!("the step of worker {worker} is stale: its progress has changed");
-    InvalidWorkerChange { worker: WorkerId, change: WorkerChange } => Invalid, Request,
-        message_of(change.check_for(*worker));
+    InvalidWorkerChange { worker: Worker, change: WorkerChange } => Invalid, Request,
+        message_of(change.check(*worker));
     NoRecovery => Conflict, Request,
         "no recovery is in progress";
     OwnerMissing { blob: BlobId } => Internal, Request,

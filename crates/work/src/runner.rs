@@ -2,7 +2,7 @@
 
 use crate::WorkMeter;
 use futures::FutureExt;
-use model::{Error, ErrorKind, WorkerId};
+use model::{Error, ErrorKind, Worker};
 use std::{any::Any, panic::AssertUnwindSafe, time::Duration};
 use tokio::time::{Instant, sleep};
 
@@ -40,12 +40,11 @@ pub enum NextStep {
 /// Runs steps forever, whenever `is_active` returns true. The worker is dropped when it becomes inactive or panics, and
 /// recreated with `new`.
 pub async fn run<W: BackgroundTask>(
-    worker: impl Into<WorkerId>,
+    worker: Worker,
     meter: WorkMeter,
     is_active: impl Fn() -> bool,
     mut new: impl FnMut() -> W,
 ) {
-    let worker: WorkerId = worker.into();
     let mut task = None;
     // The length of the last pause after a failure, and when it ended.
     let mut last_backoff: Option<(Duration, Instant)> = None;
@@ -135,7 +134,7 @@ mod tests {
             counted.fetch_add(1, Relaxed);
             RecordWalker { at: 0, bad: bad.clone() }
         };
-        tokio::spawn(run(WorkerId::Census, meter.clone(), is_active, new));
+        tokio::spawn(run(Worker::Census, meter.clone(), is_active, new));
         (meter, starts)
     }
 

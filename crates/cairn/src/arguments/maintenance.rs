@@ -3,7 +3,7 @@
 use super::ConnectionArgs;
 use crate::config::{RateSetting, TimeSpan};
 use clap::{Args, Subcommand};
-use model::WorkerId;
+use model::Worker;
 use std::str::FromStr;
 
 /// `cairn cluster health`.
@@ -64,7 +64,7 @@ Examples:
     #[command(after_help = "Example: cairn worker run comparison --wait 1h")]
     Run {
         /// Worker: backup, census (redundancy scan), comparison (garbage collection) or scrub
-        worker: WorkerId,
+        worker: Worker,
         /// Wait up to this long for the pass to finish; fail on timeout
         #[arg(long, value_name = "TIME")]
         wait: Option<TimeSpan>,
@@ -75,7 +75,7 @@ Examples:
 #[derive(Debug, Args)]
 pub struct WorkerSettings {
     /// Worker name, as shown by `cairn worker list`
-    pub worker: WorkerId,
+    pub worker: Worker,
     /// Pause the worker for this long, at most 7d
     #[arg(long, value_name = "TIME", required_unless_present_any = ["resume", "rate", "period"])]
     pub pause: Option<TimeSpan>,

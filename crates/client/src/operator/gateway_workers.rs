@@ -6,7 +6,7 @@ use crate::{
 };
 use boxed::boxed;
 use diagnosis::{GatewayWorker, Survey, WorkerHealth};
-use model::WorkerId;
+use model::Worker;
 use proto::v1::{self, upkeep_client::UpkeepClient};
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ pub struct WorkerLimits {
 
 /// The reports that the nodes hold. A former leader has older ones for some seconds.
 #[derive(Default)]
-pub(super) struct GatewayReports(BTreeMap<(WorkerId, String), GatewayWorker>);
+pub(super) struct GatewayReports(BTreeMap<(Worker, String), GatewayWorker>);
 
 impl GatewayReports {
     /// Leaves out the workers that only later releases know.
@@ -40,10 +40,10 @@ impl GatewayReports {
 }
 
 impl Cluster {
-    /// The health of every worker, including those in gateways. Only the ID identifies the worker.
+    /// The health of every worker, including those in gateways.
     #[doc(hidden)]
     #[boxed]
-    pub async fn all_workers(&self, survey: &Survey) -> Vec<(WorkerId, WorkerHealth)> {
+    pub async fn all_workers(&self, survey: &Survey) -> Vec<WorkerHealth> {
         let mut reports = GatewayReports::default();
         for (_, status) in self.refetch_statuses(survey).await {
             reports.add(status.gateway_workers);

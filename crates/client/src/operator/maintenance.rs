@@ -13,7 +13,7 @@ use futures::{
 };
 use model::{
     Administrative, ErrorKind, Garbage, PartitionId, Subject, VolumeId, Worker, WorkerChange,
-    WorkerId, WorkerSetting,
+    WorkerSetting,
 };
 use proto::v1::{
     self, mark_volume_request::Mark, set_worker_request::Value, upkeep_client::UpkeepClient,
@@ -29,18 +29,7 @@ impl Cluster {
         worker: Worker,
         change: WorkerChange,
     ) -> Result<WorkerSetting, Error> {
-        self.configure_worker(worker.into(), change).await
-    }
-
-    /// Like [`Self::set_worker`], also for the workers that [`Worker`] cannot name.
-    #[boxed]
-    pub async fn configure_worker(
-        &self,
-        worker: WorkerId,
-        change: WorkerChange,
-    ) -> Result<WorkerSetting, Error> {
-        let settings = worker.released().map_or(change, |worker| change.of_settings(worker));
-        settings.check_for(worker)?;
+        change.of_settings(worker).check(worker)?;
         let request = v1::SetWorkerRequest {
             request_id: self.metadata.request_id(),
             worker: worker.to_string(),

@@ -12,7 +12,7 @@ use crate::{
 use bytes::Bytes;
 use cairn_client::{InContainer, PolicyChange};
 use futures::future::join_all;
-use model::{Extent, Failures, Goal, WorkerChange, WorkerId};
+use model::{Extent, Failures, Goal, Worker, WorkerChange};
 use proto::v1::{self, upkeep_client::UpkeepClient};
 use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
@@ -76,7 +76,7 @@ async fn set_free(cluster: &StoreFixture, free: u64) {
 }
 
 async fn configure(cluster: &StoreFixture, change: WorkerChange) {
-    cluster.client.cluster().configure_worker(WorkerId::Reencode, change).await.unwrap();
+    cluster.client.cluster().set_worker(Worker::Reencode, change).await.unwrap();
 }
 
 async fn put(bucket: &InContainer, name: &str, size: usize, policy: &str) {

@@ -4,7 +4,7 @@ use crate::{
     RebuildProgress, WorkerHealth,
     words::{format_bytes, format_duration},
 };
-use model::{Administrative, Liveness, PassCounts, Unit, Volume, Worker, WorkerId};
+use model::{Administrative, Liveness, PassCounts, Unit, Volume, Worker};
 
 /// Formats a volume's liveness and administrative state, such as `up, in` or `down, out`.
 pub fn volume_state(volume: &Volume) -> String {
@@ -52,16 +52,7 @@ impl WorkerHealth {
         match (self.unit, rate) {
             (None, _) | (_, 0) => String::new(),
             (Some(Unit::Bytes), _) => format!("{}/s", format_bytes(rate)),
-            (Some(Unit::Chunks), _) => format!("{rate}/s"),
-        }
-    }
-
-    /// Like [`Self::speed`], also for the units that [`Unit`] cannot name.
-    #[doc(hidden)]
-    pub fn speed_of(&self, worker: WorkerId, rate: u64) -> String {
-        match (self.unit, worker.unit_name()) {
-            (None, Some(_)) if rate > 0 => format!("{rate}/s"),
-            _ => self.speed(rate),
+            (Some(_), _) => format!("{rate}/s"),
         }
     }
 

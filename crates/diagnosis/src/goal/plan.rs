@@ -4,7 +4,7 @@ use super::{STANDARD, goal_flags, hardware::Hardware, implies};
 use crate::{Survey, domain, health::is_target, volumes_in};
 use model::{
     Class, Encoding, Error, ErrorKind, Failures, Goal, Goals, Method, Policy, PolicyName,
-    StoredData, Subject, Volume, VolumeId, WorkerId,
+    StoredData, Subject, Volume, VolumeId, Worker,
 };
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -212,7 +212,7 @@ impl Survey {
             stored_after: count.stored_bytes_after,
             capacity: hardware.capacity(),
             usable: code.usable,
-            rate: self.settings.rate_by_id(WorkerId::Reencode),
+            rate: self.settings.rate(Worker::Reencode),
             seconds: self.rewrite_seconds(&goal, method, class),
             unavailable: unavailable.map(|volume| volume.id).collect(),
             shared_disks,

@@ -10,7 +10,7 @@ use crate::{
     words::{format_bytes, format_method},
 };
 use model::{
-    Class, Failures, Goal, Goals, Method, PolicyCount, PolicyName, WorkerId, trial::is_trial,
+    Class, Failures, Goal, Goals, Method, PolicyCount, PolicyName, Worker, trial::is_trial,
 };
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -162,8 +162,7 @@ impl Survey {
     fn reencode_stuck(&self) -> Option<Warning> {
         const RETRIES: &str = "Cairn continues by itself once the cause is gone";
         let reports = || self.partitions.values().map(|report| &report.reencode);
-        let (reason, remedy) = if self.settings.pause_by_id(WorkerId::Reencode, self.time).is_some()
-        {
+        let (reason, remedy) = if self.settings.pause(Worker::Reencode, self.time).is_some() {
             ("its worker is paused".to_owned(), "`cairn worker set reencode --resume` resumes it")
         } else if let Some(why) = reports().find_map(|report| report.stuck_reason.as_ref()) {
             (format!("it skips {}: {why}", format_bytes(self.stuck_bytes())), RETRIES)

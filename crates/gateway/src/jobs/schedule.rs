@@ -134,7 +134,7 @@ impl<S> Scheduler<S> {
 mod tests {
     use super::*;
     use client::WorkerLimits;
-    use model::WorkerId;
+    use model::Worker;
     use std::sync::atomic::AtomicU32;
 
     /// Two jobs that are always due: `bad` panics, and `good` counts its turns.
@@ -164,7 +164,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_panic_is_reported_and_stops_no_other_job_but_a_pause_stops_all() {
-        let control = WorkerControl::new(WorkerId::Lifecycle);
+        let control = WorkerControl::new(Worker::Lifecycle);
         let turns = Arc::<AtomicU32>::default();
         let counted = turns.clone();
         tokio::spawn(run(control.clone(), move || TwoJobs(counted.clone())));

@@ -14,7 +14,7 @@ use crate::node::packer::{
 use model::{
     AccountName, Administrative, BlobId, ClusterMap, ContainerId, Error, ErrorKind, Extent,
     Failures, Goal, Method, Policy, PolicyName, ReencodeStatus, SmallPlace, Subject, Volume,
-    WorkerId, level,
+    Worker, level,
 };
 use placement::{FailureDomains, GoalRules};
 use state::{
@@ -123,7 +123,7 @@ impl PartitionHandle {
     pub async fn run_reencoder<W: work::BackgroundTask>(&self, new: impl FnMut() -> W) {
         let is_active =
             || self.partition.is_leader() && self.partition.feature_level() >= level::REENCODING;
-        self.node.clone().run_worker(WorkerId::Reencode, is_active, new).await;
+        self.node.clone().run_worker(Worker::Reencode, is_active, new).await;
     }
 
     /// Why no step may start now.
@@ -144,7 +144,7 @@ impl PartitionHandle {
 
     /// The node's limit in bytes of object data per second; 0 means none.
     pub fn reencode_rate(&self) -> u64 {
-        self.node.registry.settings().rate_by_id(WorkerId::Reencode)
+        self.node.registry.settings().rate(Worker::Reencode)
     }
 
     /// The epoch of the cluster map, and the goals that were set since the last restore.

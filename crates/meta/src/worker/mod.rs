@@ -37,7 +37,7 @@ use crate::{
     node::{Node, foreign, packer::PartitionHandle, replicas::tasks::ReplicaTasks, watchdog},
     storage::{fence, scan_pool},
 };
-use model::{Error, Passes, SetLayout, Worker, WorkerId, level};
+use model::{Error, Passes, SetLayout, Worker, level};
 use state::{AdvanceWorker, Command, LogTime};
 use std::{future::Future, time::Duration};
 use tokio::task::JoinSet;
@@ -162,13 +162,12 @@ impl Node {
     /// Runs a worker whenever `is_active` returns true and no operator has paused it. Never returns.
     pub async fn run_worker<W: BackgroundTask>(
         self,
-        worker: impl Into<WorkerId>,
+        worker: Worker,
         is_active: impl Fn() -> bool,
         mut new: impl FnMut() -> W,
     ) {
-        let worker: WorkerId = worker.into();
         let meter = self.workers.register(worker);
-        let is_paused = || self.registry.settings().pause_by_id(worker, self.time()).is_some();
+        let is_paused = || self.registry.settings().pause(worker, self.time()).is_some();
         let new = || PacedTask { task: new(), node: self.clone(), had_work: true };
         work::run(worker, WorkMeter::clone(&meter), || is_active() && !is_paused(), new).await;
     }

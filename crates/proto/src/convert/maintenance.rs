@@ -4,8 +4,8 @@ use super::wire::{OrDefault, Required, decode, encode};
 use crate::v1::{self, census, passes, upkeep_report as report};
 use model::{
     BlobId, Census, Error, Load, Margin, PartitionReport, PassCounts, Passes, PolicyCount,
-    ReencodeStatus, Stage, Upkeep, VolumeId, Worker, WorkerId, WorkerPass, WorkerReport,
-    WorkerSetting, WorkerSettings,
+    ReencodeStatus, Stage, Upkeep, VolumeId, Worker, WorkerPass, WorkerReport, WorkerSetting,
+    WorkerSettings,
 };
 use std::collections::BTreeMap;
 
@@ -16,10 +16,10 @@ convert_infallible!(ReencodeStatus <=> report::Reencode {
 });
 
 /// Encodes a worker's settings.
-pub fn setting_to(worker: impl Into<WorkerId>, setting: WorkerSetting) -> v1::WorkerSetting {
+pub fn setting_to(worker: Worker, setting: WorkerSetting) -> v1::WorkerSetting {
     let WorkerSetting { paused_until, rate, period_seconds, requested } = setting;
     v1::WorkerSetting {
-        worker: worker.into().to_string(),
+        worker: worker.to_string(),
         paused_until,
         rate,
         period_seconds,
@@ -37,7 +37,7 @@ pub fn setting_from(m: &v1::WorkerSetting) -> WorkerSetting {
 fn settings_from(list: Vec<v1::WorkerSetting>) -> Result<WorkerSettings, Error> {
     let mut settings = WorkerSettings::default();
     for setting in &list {
-        if let Ok(worker) = setting.worker.parse::<WorkerId>() {
+        if let Ok(worker) = setting.worker.parse::<Worker>() {
             settings.set(worker, setting_from(setting));
         }
     }

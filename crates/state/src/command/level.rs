@@ -145,9 +145,7 @@ impl Command {
                 .max(method(command.extent.method))
                 .max(reserved(command.reserved)),
             Self::AdvanceWorker(command) => worker(command.worker),
-            Self::SetWorker(command) => {
-                command.worker.released().map_or(command.worker.level(), worker)
-            }
+            Self::SetWorker(command) => worker(command.worker),
             Self::OpenVolume(_)
             | Self::MarkVolume {
                 mark: VolumeMark::Pause(_) | VolumeMark::AllowGarbage | VolumeMark::Remove { .. },

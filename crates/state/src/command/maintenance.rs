@@ -1,7 +1,7 @@
 //! Commands for workers and volume status (feature level 10).
 
 use super::RegisterVolume;
-use model::{Drive, Passes, Worker, WorkerChange, WorkerId};
+use model::{Drive, Passes, Worker, WorkerChange};
 use serde::{Deserialize, Serialize};
 
 /// Writes a worker's progress. Rejected (conflict) unless the stored step count equals that in `passes`.
@@ -15,7 +15,7 @@ pub struct AdvanceWorker {
 /// Changes the settings of a worker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetWorker {
-    pub worker: WorkerId,
+    pub worker: Worker,
     pub change: WorkerChange,
 }
 

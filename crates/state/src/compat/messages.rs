@@ -98,7 +98,7 @@ pub(crate) fn error(reason: &Reason) -> Option<Error> {
         Reason::StaleWorkerStep { worker } => {
             format!("worker {worker} is not where this step begins")
         }
-        Reason::InvalidWorkerChange { worker, change } => worker_change(worker.released()?, change),
+        Reason::InvalidWorkerChange { worker, change } => worker_change(*worker, change),
         Reason::NoRecovery => "no recovery is under way".to_owned(),
         Reason::OwnerMissing { blob } => {
             format!("the owner of blob {blob} is gone")

@@ -58,7 +58,7 @@ fn cases(partition: &TestPartition) -> Vec<(Command, Error)> {
             Error::invalid("the media type has 513 bytes; at most 512 are allowed"),
         ),
         (
-            Command::SetWorker(SetWorker { worker: Worker::Repair.into(), change }),
+            Command::SetWorker(SetWorker { worker: Worker::Repair, change }),
             Error::invalid("worker repair makes no passes; only moves, census, comparison, scrub"),
         ),
     ]

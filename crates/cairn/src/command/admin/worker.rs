@@ -7,29 +7,29 @@ use crate::{
     failure::{Exit, usage},
     output::{Output, Table, printable, time},
 };
-use client::{Cluster, Survey, Worker, WorkerChange, WorkerHealth, WorkerId};
+use client::{Cluster, Survey, Worker, WorkerChange, WorkerHealth};
 
 pub async fn run(command: WorkerCommand, output: Output) -> anyhow::Result<Exit> {
     let cluster = session::open(&command.access, output).await?.cluster();
     let (survey, selected_worker) = match command.action {
         WorkerAction::List => (cluster.survey().await?, None),
         WorkerAction::Set(settings) => (set(&cluster, &settings).await?, Some(settings.worker)),
-        WorkerAction::Run { worker: WorkerId::Moves, .. } => {
+        WorkerAction::Run { worker: Worker::Moves, .. } => {
             return Err(usage!("to start the moves worker, run `cairn rebalance`"));
         }
         WorkerAction::Run { worker, wait } => {
-            let worker = worker
-                .released()
-                .ok_or_else(|| usage!("the {worker} worker starts by itself when it has work"))?;
+            if worker == Worker::Reencode || Worker::IN_GATEWAYS.contains(&worker) {
+                return Err(usage!("the {worker} worker starts by itself when it has work"));
+            }
             let survey = request_pass(&cluster, worker, wait, output).await?;
             if wait.is_some() && worker == Worker::Comparison {
                 check_no_volume_skipped(&survey)?;
             }
-            (survey, Some(worker.into()))
+            (survey, Some(worker))
         }
     };
     let mut workers = cluster.all_workers(&survey).await;
-    workers.retain(|(id, _)| selected_worker.is_none_or(|selected| *id == selected));
+    workers.retain(|health| selected_worker.is_none_or(|selected| health.worker == selected));
     let unreported = survey.map.partitions.len().saturating_sub(survey.partitions.len());
     if unreported > 0 {
         output.warning(&format!(
@@ -38,10 +38,8 @@ pub async fn run(command: WorkerCommand, output: Output) -> anyhow::Result<Exit>
         ));
     }
     let mut views = Vec::new();
-    for (id, health) in &workers {
+    for health in &workers {
         let mut view = serde_json::to_value(health)?;
-        view["worker"] = id.name().into();
-        view["unit"] = id.unit_name().into();
         view["unreported_partitions"] = unreported.into();
         views.push(view);
     }
@@ -69,7 +67,7 @@ async fn set(cluster: &Cluster, settings: &WorkerSettings) -> anyhow::Result<Sur
         period_seconds: settings.period.map(|period| period.0.map(|span| span.0.as_secs())),
         run: false,
     };
-    let setting = cluster.configure_worker(settings.worker, change).await?;
+    let setting = cluster.set_worker(settings.worker, change).await?;
     // The responding node may not have applied the change yet.
     let mut survey = cluster.survey().await?;
     survey.settings.set(settings.worker, setting);
@@ -108,25 +106,25 @@ pub async fn request_pass(
     }))
 }
 
-fn table(workers: &[(WorkerId, WorkerHealth)], now: u64) -> String {
+fn table(workers: &[WorkerHealth], now: u64) -> String {
     let mut table =
         Table::new(&["WORKER", "STATE", ">PASS", ">RATE", ">LIMIT", ">PERIOD", "LAST PASS"]);
-    for (id, health) in workers {
+    for health in workers {
         let period =
             health.period_seconds.map(time::format_duration).unwrap_or_default().replace(" 0h", "");
-        let (name, last) = (id.to_string(), health.last_pass(now).unwrap_or_default());
+        let (name, last) = (health.worker.to_string(), health.last_pass(now).unwrap_or_default());
         table.row([
             name,
             health.state(now),
             progress(health),
-            health.speed_of(*id, health.per_second),
-            health.speed_of(*id, health.rate),
+            health.speed(health.per_second),
+            health.speed(health.rate),
             period,
             last,
         ]);
     }
-    let error_line = |(id, health): &(WorkerId, WorkerHealth)| {
-        Some(format!("\n{id}: {}\n", printable(health.trouble.as_ref()?)))
+    let error_line = |health: &WorkerHealth| {
+        Some(format!("\n{}: {}\n", health.worker, printable(health.trouble.as_ref()?)))
     };
     table.render() + &workers.iter().filter_map(error_line).collect::<String>()
 }

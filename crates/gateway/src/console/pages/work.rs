@@ -9,7 +9,7 @@ use crate::console::{
     request::UserRequest,
 };
 use askama::Template;
-use client::{VolumeId, WorkerChange, WorkerHealth, WorkerId};
+use client::{VolumeId, Worker, WorkerChange, WorkerHealth};
 use model::Unit;
 
 /// The unit of the field for a rate in bytes.
@@ -23,7 +23,7 @@ struct WorkPage {
 }
 
 struct WorkerRow {
-    worker: WorkerId,
+    worker: Worker,
     purpose: &'static str,
     state: String,
     is_paused: bool,
@@ -42,7 +42,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     let garbage =
         garbage_notes.filter_map(|note| Some((note.volume?, prose(&sentence(&note.text)))));
     let workers = request.cluster().all_workers(&snapshot.survey).await;
-    let rows = workers.iter().map(|(id, health)| row(*id, health, snapshot.survey.time));
+    let rows = workers.iter().map(|health| row(health, snapshot.survey.time));
     reply::page(
         Section::Work,
         "Work",
@@ -50,10 +50,11 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     )
 }
 
-fn row(worker: WorkerId, health: &WorkerHealth, now: u64) -> WorkerRow {
+fn row(health: &WorkerHealth, now: u64) -> WorkerRow {
+    let worker = health.worker;
     let details = [
-        (health.per_second > 0).then(|| health.speed_of(worker, health.per_second)),
-        (health.rate > 0).then(|| format!("at most {}", health.speed_of(worker, health.rate))),
+        (health.per_second > 0).then(|| health.speed(health.per_second)),
+        (health.rate > 0).then(|| format!("at most {}", health.speed(health.rate))),
         health
             .period_seconds
             .map(|seconds| format!("period {}", format_duration(seconds).replace(" 0h", ""))),
@@ -65,37 +66,36 @@ fn row(worker: WorkerId, health: &WorkerHealth, now: u64) -> WorkerRow {
         state: health.state(now),
         is_paused: health.paused_until.is_some(),
         // A pass of the `Moves` worker is a rebalance, which is started from its plan instead.
-        has_passes: worker.can_run() && worker != WorkerId::Moves,
+        has_passes: worker.can_run() && worker != Worker::Moves,
         permille: health.permille,
         detail: details.into_iter().flatten().collect::<Vec<_>>().join("; "),
         error: health.trouble.as_deref().map(prose),
-        unit: worker.unit_name().map(|unit| format!("{}/s", unit.replace("bytes", "MiB"))),
+        unit: worker.unit().map(|unit| format!("{}/s", unit.name().replace("bytes", "MiB"))),
     }
 }
 
-fn purpose(worker: WorkerId) -> &'static str {
+fn purpose(worker: Worker) -> &'static str {
     match worker {
-        WorkerId::Repair => "Rebuilds lost chunks.",
-        WorkerId::Moves => "Moves chunks to drain or rebalance volumes.",
-        WorkerId::Census => "Counts how many failures the objects survive.",
-        WorkerId::Comparison => "Compares disks and metadata, to find missing chunks and garbage.",
-        WorkerId::Scrub => "Reads every chunk and verifies its checksums.",
-        WorkerId::Removal => "Removes volumes that are empty and have long been down.",
-        WorkerId::Deletions => "Deletes the chunks of deleted objects.",
-        WorkerId::Expiry => "Deletes versions whose expiry time has passed.",
-        WorkerId::Parts => "Removes the parts of uploads that no object uses.",
-        WorkerId::Packs => "Moves small objects from the metadata into packs on the volumes.",
-        WorkerId::Outbox => "Sends the buckets' usage counters to their accounts.",
-        WorkerId::Liveness => "Records which volumes respond.",
-        WorkerId::Keeper => "Takes snapshots of the metadata and truncates its log.",
-        WorkerId::Members => "Adds and removes metadata nodes, and balances their leadership.",
-        WorkerId::Backup => "Stores a backup of the metadata in the cluster.",
-        WorkerId::Recovery => "After a restore, finds the chunks that have moved.",
-        WorkerId::Reencode => "Rewrites objects for a redundancy goal or another storage policy.",
-        WorkerId::Lifecycle => "Applies the lifecycle rules of buckets.",
-        WorkerId::Notifications => "Delivers the events of buckets to webhooks.",
-        WorkerId::Replication => "Sends the changes of buckets to other sites.",
-        _ => "",
+        Worker::Repair => "Rebuilds lost chunks.",
+        Worker::Moves => "Moves chunks to drain or rebalance volumes.",
+        Worker::Census => "Counts how many failures the objects survive.",
+        Worker::Comparison => "Compares disks and metadata, to find missing chunks and garbage.",
+        Worker::Scrub => "Reads every chunk and verifies its checksums.",
+        Worker::Removal => "Removes volumes that are empty and have long been down.",
+        Worker::Deletions => "Deletes the chunks of deleted objects.",
+        Worker::Expiry => "Deletes versions whose expiry time has passed.",
+        Worker::Parts => "Removes the parts of uploads that no object uses.",
+        Worker::Packs => "Moves small objects from the metadata into packs on the volumes.",
+        Worker::Outbox => "Sends the buckets' usage counters to their accounts.",
+        Worker::Liveness => "Records which volumes respond.",
+        Worker::Keeper => "Takes snapshots of the metadata and truncates its log.",
+        Worker::Members => "Adds and removes metadata nodes, and balances their leadership.",
+        Worker::Backup => "Stores a backup of the metadata in the cluster.",
+        Worker::Recovery => "After a restore, finds the chunks that have moved.",
+        Worker::Reencode => "Rewrites objects for a redundancy goal or another storage policy.",
+        Worker::Lifecycle => "Applies the lifecycle rules of buckets.",
+        Worker::Notifications => "Delivers the events of buckets to webhooks.",
+        Worker::Replication => "Sends the changes of buckets to other sites.",
     }
 }
 
@@ -114,13 +114,13 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
         }
         _ => return Err(ConsoleError::invalid("the form has no valid action")),
     }
-    cluster.configure_worker(worker, change).await?;
+    cluster.set_worker(worker, change).await?;
     request.state.health_cache.invalidate().await;
     reply::redirect("work")
 }
 
 /// The form's rate; `None` selects the default.
-fn rate(request: &UserRequest, worker: WorkerId) -> Result<Option<u64>> {
+fn rate(request: &UserRequest, worker: Worker) -> Result<Option<u64>> {
     let unit = if worker.unit() == Some(Unit::Bytes) { MIB } else { 1 };
     Ok(request.query.non_empty("rate").map(|text| model::units::rate(text, unit)).transpose()?)
 }
@@ -131,8 +131,8 @@ mod tests {
 
     #[test]
     fn every_worker_is_explained() {
-        for worker in WorkerId::ALL {
-            assert!(!purpose(*worker).is_empty(), "{worker}");
+        for worker in Worker::ALL {
+            assert!(!purpose(worker).is_empty(), "{worker}");
         }
     }
 }

@@ -3,7 +3,7 @@
 use client::WorkerLimits;
 use diagnosis::GatewayWorker;
 use futures::{FutureExt, future::BoxFuture};
-use model::WorkerId;
+use model::Worker;
 use parking_lot::Mutex;
 use provider::api::Throttle;
 use std::{sync::Arc, time::Duration};
@@ -28,9 +28,9 @@ pub struct GatewayWorkers {
 impl Default for GatewayWorkers {
     fn default() -> Self {
         Self {
-            lifecycle: WorkerControl::new(WorkerId::Lifecycle),
-            notifications: WorkerControl::new(WorkerId::Notifications),
-            replication: WorkerControl::new(WorkerId::Replication),
+            lifecycle: WorkerControl::new(Worker::Lifecycle),
+            notifications: WorkerControl::new(Worker::Notifications),
+            replication: WorkerControl::new(Worker::Replication),
             has_stored_remotes: false.into(),
         }
     }
@@ -38,7 +38,7 @@ impl Default for GatewayWorkers {
 
 /// What the jobs of one worker share.
 pub struct WorkerControl {
-    pub id: WorkerId,
+    pub id: Worker,
     pub meter: WorkMeter,
     state: Mutex<State>,
     /// Held while a job waits for the rate, so that jobs pass in the order of their arrival.
@@ -56,7 +56,7 @@ struct State {
 }
 
 impl WorkerControl {
-    pub fn new(id: WorkerId) -> Arc<Self> {
+    pub fn new(id: Worker) -> Arc<Self> {
         Arc::new(Self {
             id,
             meter: WorkMeter::default(),
@@ -143,7 +143,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn jobs_share_the_rate_and_none_waits_long() {
-        let control = WorkerControl::new(WorkerId::Lifecycle);
+        let control = WorkerControl::new(Worker::Lifecycle);
         assert_eq!(control.take(1000).await, 1000);
         control.set_limits(WorkerLimits { paused: false, rate: 100 });
         let began = Instant::now();

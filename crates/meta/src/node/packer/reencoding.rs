@@ -1,7 +1,7 @@
 //! Explains why the worker `reencode` does not move a version to the policy that a transition has requested.
 
 use crate::node::Node;
-use model::{BlobId, ContainerId, ObjectName, PolicyName, SmallPlace, Version, WorkerId};
+use model::{BlobId, ContainerId, ObjectName, PolicyName, SmallPlace, Version, Worker};
 use state::{VersionKey, read};
 
 /// Why nothing is re-encoded between a restore and the end of its recovery.
@@ -38,7 +38,7 @@ impl Node {
         if partition.recovery().is_some() {
             return Some(AWAITS_RECOVERY.to_owned());
         }
-        if self.registry.settings().pause_by_id(WorkerId::Reencode, self.time()).is_some() {
+        if self.registry.settings().pause(Worker::Reencode, self.time()).is_some() {
             return Some(
                 "re-encoding is paused until `cairn worker set reencode --resume`".to_owned(),
             );

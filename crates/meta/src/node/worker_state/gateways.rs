@@ -2,7 +2,7 @@
 
 use crate::node::reports::RecentReports;
 use diagnosis::GatewayWorker;
-use model::{Error, WorkerId};
+use model::{Error, Worker};
 
 /// How long a report counts. A gateway repeats it every second.
 const LIFETIME_SECONDS: u64 = 10;
@@ -12,9 +12,7 @@ const MAX_TEXT_BYTES: usize = 512;
 
 /// The last report for each worker and gateway. Idle workers have none.
 #[derive(Default)]
-pub(crate) struct GatewayReports(
-    RecentReports<(WorkerId, String), GatewayWorker, LIFETIME_SECONDS>,
-);
+pub(crate) struct GatewayReports(RecentReports<(Worker, String), GatewayWorker, LIFETIME_SECONDS>);
 
 impl GatewayReports {
     pub(crate) fn record(&self, mut report: GatewayWorker) -> Result<(), Error> {

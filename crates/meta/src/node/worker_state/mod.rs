@@ -23,7 +23,7 @@ use gateways::GatewayReports;
 use last_copies::LastCopies;
 use locks::RepairLocks;
 use losses::LossTracker;
-use model::{PartitionId, ReencodeStatus, VolumeId, WorkerId, WorkerReport};
+use model::{PartitionId, ReencodeStatus, VolumeId, Worker, WorkerReport};
 use parking_lot::Mutex;
 use progress::RepairProgress;
 use scheduler::RepairScheduler;
@@ -36,12 +36,12 @@ use target_load::TargetLoad;
 use work::{MeterReading, RateLimiter, WorkMeter};
 
 /// The key of a rate limiter: a worker, and a volume if the limit applies per volume.
-type RateLimiterKey = (WorkerId, Option<VolumeId>);
+type RateLimiterKey = (Worker, Option<VolumeId>);
 
 /// The shared state of a node's workers.
 #[derive(Default)]
 pub(crate) struct WorkerState {
-    meters: Mutex<BTreeMap<WorkerId, Vec<Weak<WorkMeter>>>>,
+    meters: Mutex<BTreeMap<Worker, Vec<Weak<WorkMeter>>>>,
     rate_limiters: Mutex<BTreeMap<RateLimiterKey, Arc<RateLimiter>>>,
     pub(crate) census: CensusState,
     reencoding: Mutex<BTreeMap<PartitionId, ReencodeStatus>>,
@@ -70,7 +70,7 @@ pub(crate) struct WorkerState {
 
 impl WorkerState {
     /// Registers another task of a worker, and returns its meter. The task is reported until it drops the meter.
-    pub(crate) fn register(&self, worker: WorkerId) -> Arc<WorkMeter> {
+    pub(crate) fn register(&self, worker: Worker) -> Arc<WorkMeter> {
         let meter = Arc::new(WorkMeter::default());
         let mut all_meters = self.meters.lock();
         let meters = all_meters.entry(worker).or_default();
@@ -89,18 +89,18 @@ impl WorkerState {
     /// The rate limiter of a worker, for one volume or for the whole node.
     pub(crate) fn rate_limiter(
         &self,
-        worker: impl Into<WorkerId>,
+        worker: Worker,
         volume: Option<VolumeId>,
     ) -> Arc<RateLimiter> {
-        self.rate_limiters.lock().entry((worker.into(), volume)).or_default().clone()
+        self.rate_limiters.lock().entry((worker, volume)).or_default().clone()
     }
 
-    /// One report per [`model::Worker`]. The workers that only [`WorkerId`] has are omitted.
+    /// One report per worker, except re-encoding, which each partition reports.
     pub(crate) fn reports(&self) -> Vec<WorkerReport> {
-        let report = |(worker, meters): (&WorkerId, &Vec<Weak<WorkMeter>>)| {
+        let report = |(worker, meters): (&Worker, &Vec<Weak<WorkMeter>>)| {
             let MeterReading { busy, per_second, error } = sum_readings(meters);
-            Some(WorkerReport {
-                worker: worker.released()?,
+            (*worker != Worker::Reencode).then_some(WorkerReport {
+                worker: *worker,
                 busy,
                 per_second,
                 trouble: error,
@@ -118,8 +118,7 @@ impl WorkerState {
 
     /// The recorded status of a partition, with the state of the node's worker.
     pub(crate) fn reencode_status(&self, partition: PartitionId) -> ReencodeStatus {
-        let reading =
-            self.meters.lock().get(&WorkerId::Reencode).map(|meters| sum_readings(meters));
+        let reading = self.meters.lock().get(&Worker::Reencode).map(|meters| sum_readings(meters));
         let MeterReading { busy, per_second, error } = reading.unwrap_or_default();
         let status = self.reencoding.lock().get(&partition).cloned().unwrap_or_default();
         ReencodeStatus { busy, per_second, trouble: error, ..status }

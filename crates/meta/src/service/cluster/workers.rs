@@ -7,7 +7,7 @@ use crate::{
     worker::{PartitionLeader, reconcile::listing::VolumeArea},
 };
 use futures::future::try_join_all;
-use model::{BlobId, ChunkName, Error, PartitionId, Volume, VolumeId, WorkerChange, WorkerId};
+use model::{BlobId, ChunkName, Error, PartitionId, Volume, VolumeId, Worker, WorkerChange};
 use proto::{
     convert::setting_to,
     v1::{self, list_garbage_response::Chunk, mark_volume_request},
@@ -79,19 +79,19 @@ impl Services {
             self.node.workers.gateways.record(report)?;
             let limits = v1::report_workers_response::Limits {
                 paused: self.is_paused(worker),
-                rate: self.node.registry.settings().rate_by_id(worker),
+                rate: self.node.registry.settings().rate(worker),
             };
             response.limits.insert(name, limits);
         }
         Ok(response)
     }
 
-    pub(crate) fn is_paused(&self, worker: WorkerId) -> bool {
-        self.node.registry.settings().pause_by_id(worker, self.node.time()).is_some()
+    pub(crate) fn is_paused(&self, worker: Worker) -> bool {
+        self.node.registry.settings().pause(worker, self.node.time()).is_some()
     }
 
     /// Refuses to grant or renew the lease on a job of a paused worker. So a pause binds gateways of every release.
-    pub(crate) fn check_not_paused(&self, worker: WorkerId) -> Result<(), Error> {
+    pub(crate) fn check_not_paused(&self, worker: Worker) -> Result<(), Error> {
         if !self.is_paused(worker) {
             return Ok(());
         }
@@ -128,7 +128,7 @@ impl Services {
         &self,
         message: v1::SetWorkerRequest,
     ) -> Result<v1::SetWorkerResponse, RequestError> {
-        let worker: WorkerId = message.worker.parse()?;
+        let worker: Worker = message.worker.parse()?;
         let change = WorkerChange {
             pause_seconds: message.pause_seconds,
             rate: message.rate.map(|rate| rate.value),
@@ -136,11 +136,7 @@ impl Services {
             run: message.run,
         };
         // A request to run the backup has a record of its own, so `of_settings` clears `run` for that worker.
-        // `released` only converts the id to the older enum `Worker`, which includes the backup.
-        let stored_change = match worker.released() {
-            Some(worker) => change.of_settings(worker),
-            None => change,
-        };
+        let stored_change = change.of_settings(worker);
         let command = Command::SetWorker(SetWorker { worker, change: stored_change });
         self.propose(self.node.directory(), &message.request_id, command).await?;
         let requests_backup = change.run && !stored_change.run;
@@ -149,7 +145,7 @@ impl Services {
         }
         let view = self.node.directory().local_view();
         let settings = state::read::worker_settings(&*view)?;
-        Ok(v1::SetWorkerResponse { setting: Some(setting_to(worker, settings.by_id(worker))) })
+        Ok(v1::SetWorkerResponse { setting: Some(setting_to(worker, settings.of(worker))) })
     }
 
     pub(crate) async fn mark_volume(

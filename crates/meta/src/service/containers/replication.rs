@@ -8,7 +8,7 @@ use crate::{
 };
 use model::{
     ChangesQuery, ContainerId, Error, ErrorKind, JobId, ReplicationStatus, ReplicationStep,
-    Subject, WorkerId,
+    Subject, Worker,
 };
 use proto::v1::{self, list_replications_request::Kind};
 use state::{Command, RecordReplication, SetReplication, read};
@@ -22,7 +22,7 @@ const BUCKETS_PER_READ: usize = 64;
 
 impl Services {
     fn source_message(&self, mut status: ReplicationStatus) -> v1::ReplicationStatus {
-        status.worker_paused = self.is_paused(WorkerId::Replication);
+        status.worker_paused = self.is_paused(Worker::Replication);
         status.into()
     }
 
@@ -52,7 +52,7 @@ impl Services {
         drop(self.node.directory().linearizable_view().await?);
         match message.kind() {
             Kind::Replicas => self.list_replicas(after).await,
-            Kind::Due if self.is_paused(WorkerId::Replication) => Ok(v1::Replications::default()),
+            Kind::Due if self.is_paused(Worker::Replication) => Ok(v1::Replications::default()),
             kind => self.list_sources(after, kind == Kind::Due).await,
         }
     }
@@ -187,7 +187,7 @@ impl Services {
         let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
         if query.holder.is_some() {
             // The caller is a job that would send these changes, and nothing is sent while replication is paused.
-            self.check_not_paused(WorkerId::Replication)?;
+            self.check_not_paused(Worker::Replication)?;
         }
         let changes = read::changes(&*view, &id, &query)?;
         Ok(v1::ListChangesResponse { changes: changes.into_iter().map(Into::into).collect() })
@@ -209,7 +209,7 @@ impl Services {
                 | ReplicationStep::Connected { .. }
         );
         if continues_job {
-            self.check_not_paused(WorkerId::Replication)?;
+            self.check_not_paused(Worker::Replication)?;
         }
         let command = Command::RecordReplication(RecordReplication {
             container: id,

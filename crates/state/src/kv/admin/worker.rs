@@ -4,7 +4,7 @@ use crate::{
     Reserved,
     kv::{Record, RecordKey, RecordKind},
 };
-use model::{Passes, Worker, WorkerId, WorkerSetting};
+use model::{Passes, Worker, WorkerSetting};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,7 +15,7 @@ pub(crate) struct ProgressRecord {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SettingRecord {
-    pub(crate) worker: WorkerId,
+    pub(crate) worker: Worker,
     pub(crate) setting: WorkerSetting,
     pub(crate) reserved: Option<Reserved>,
 }
@@ -31,6 +31,6 @@ pub(crate) fn settings() -> RecordKey {
     RecordKey::new(RecordKind::WorkerSetting)
 }
 
-pub(crate) fn setting_key(worker: WorkerId) -> RecordKey {
+pub(crate) fn setting_key(worker: Worker) -> RecordKey {
     settings().u8(worker as u8)
 }

@@ -34,9 +34,9 @@ pub(crate) fn set(
     command: &SetWorker,
 ) -> Result<CommandResponse, ApplyError> {
     let SetWorker { worker, change } = *command;
-    change.check_for(worker).map_err(|_| Reason::InvalidWorkerChange { worker, change })?;
+    change.check(worker).map_err(|_| Reason::InvalidWorkerChange { worker, change })?;
     let cluster = cluster::existing(cx)?;
-    let mut setting = read::worker_settings(&cx.txn)?.by_id(worker);
+    let mut setting = read::worker_settings(&cx.txn)?.of(worker);
     if let Some(seconds) = change.pause_seconds {
         setting.paused_until = cx.end_of_pause(seconds).map(Date::as_micros);
     }

@@ -19,7 +19,7 @@ pub(super) fn commands() -> Vec<Command> {
         token(1, TokenKind::Machine),
         token(2, TokenKind::Console("a:u".parse().unwrap())),
         Command::UseToken { hash: Hash([2; 32]) },
-        Command::SetWorker(SetWorker { worker: Worker::Backup.into(), change }),
+        Command::SetWorker(SetWorker { worker: Worker::Backup, change }),
         Command::BeginRecovery(BeginRecovery { generation: 5, backup_time: 4, node }),
         Command::Adopt(adoptions_after_moves(&partition, &[(0, 90)])),
         Command::RecordRecovery(RecoveryPass {

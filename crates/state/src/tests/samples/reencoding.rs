@@ -4,7 +4,7 @@ use crate::{
     Command, ReplaceExtent, SetWorker, StorePack,
     tests::reencoding::{finish, name, request},
 };
-use model::{WorkerChange, WorkerId, level};
+use model::{Worker, WorkerChange, level};
 
 pub(super) fn commands() -> Vec<Command> {
     let partition = super::partition_at(level::REENCODING);
@@ -16,6 +16,6 @@ pub(super) fn commands() -> Vec<Command> {
         ReplaceExtent { request: Some(name("COLD")), ..partition.build_step(0, 0) }.into(),
         finish(&at, "COLD", &partition.current_blobs()).into(),
         StorePack { relabel: vec![name("EC22")], ..partition.build_pack(1) }.into(),
-        Command::SetWorker(SetWorker { worker: WorkerId::Reencode, change }),
+        Command::SetWorker(SetWorker { worker: Worker::Reencode, change }),
     ]
 }

@@ -53,7 +53,7 @@ pub(super) fn commands() -> Vec<Command> {
     vec![
         advance(0, Stage::Review),
         advance(1, Stage::Purge),
-        Command::SetWorker(SetWorker { worker: Worker::Scrub.into(), change }),
+        Command::SetWorker(SetWorker { worker: Worker::Scrub, change }),
         Command::OpenVolume(other),
         mark(VolumeMark::Pause(60)),
         mark(VolumeMark::AllowGarbage),
