@@ -8,7 +8,7 @@ use crate::{
     random_bytes,
 };
 use anyhow::{Context, ensure};
-use client::{ChunkName, Verdict};
+use client::{admin::Verdict, types::ChunkName};
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},

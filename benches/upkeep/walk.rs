@@ -2,7 +2,7 @@
 
 use crate::{BenchCluster, CENSUS_TIMEOUT, daemons::setting, measure::median, random_bytes};
 use anyhow::ensure;
-use client::{Worker, WorkerChange};
+use client::admin::{Worker, WorkerChange};
 use futures::{TryStreamExt, stream};
 use std::time::{Duration, Instant};
 

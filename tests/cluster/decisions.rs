@@ -4,7 +4,7 @@
 //! new `+` is a new right.
 
 use crate::harness::{Scene, TestShell};
-use client::{AccessQuestion, Client};
+use client::{Client, admin::AccessQuestion};
 use model::{Action, IdentityName, Protocol, action::Service};
 use std::time::Duration;
 

@@ -4,7 +4,7 @@ use crate::harness::{
     Daemon, DaemonExit, DriveFormat, MixedWorkload, PowerCutDrive, Scene, Store, TestCluster,
     eventually, names, needs, server_arguments_with,
 };
-use client::{Client, LocatedChunk};
+use client::{Client, admin::LocatedChunk};
 use proto::v1::{
     VerifyChunkRequest, verify_chunk_response::Verdict, volumes_client::VolumesClient,
 };

@@ -4,7 +4,7 @@ use crate::harness::{
     CHUNKED_BYTES, CliOutput, Daemon, DaemonId, Scene, Store, TestCluster, chunk_files, eventually,
     names, read_volume_id, seeded_bytes, server_arguments,
 };
-use client::{ChunkName, Client, Error, UserKey, UserName};
+use client::{Client, Error, UserKey, UserName, types::ChunkName};
 use std::{
     io::{Read, Write},
     os::unix::fs::PermissionsExt,
@@ -443,7 +443,7 @@ fn login_works_on_any_metadata_node_and_survives_the_loss_of_one() {
             scene.run(async move { users.authenticate(&user, &key).await })
         };
         let user = authenticate(name("acme:alice"), key.clone()).unwrap();
-        assert_eq!((user.name, user.role), (name("acme:alice"), client::Role::Writer));
+        assert_eq!((user.name, user.role), (name("acme:alice"), client::admin::Role::Writer));
         let guess: UserKey = "a guess".parse().unwrap();
         for (user, key) in
             [("acme:alice", guess.clone()), ("acme:nobody", guess), ("alice", key.clone())]

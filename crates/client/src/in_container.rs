@@ -1,11 +1,28 @@
 //! A handle that binds the client's calls to one container.
 
 use crate::{
-    ChangePolicy, Client, CompleteUpload, CreateContainer, CreateUpload, DeleteObject, Deleted,
-    DescribeObject, DrainObject, Error, GetObject, HeadObject, Link, ListObjects, LocateObject,
-    LockObject, MakeCurrent, PlaceOfObject, PutObject, PutPart, RemoveObject, RemoveObjects,
-    RepairObject, Replication, ShowObject, Source, TouchObject, TruncateObject, UpdateContainer,
-    UpdateObject, api::put::WriteObject,
+    Client, Error, GetObject, ListObjects, PutObject, Source,
+    api::{
+        container::{CreateContainer, UpdateContainer},
+        drain::DrainObject,
+        head::HeadObject,
+        link::Link,
+        locate::{LocateObject, PlaceOfObject},
+        lock::LockObject,
+        multipart::{CompleteUpload, CreateUpload, PutPart},
+        object::ShowObject,
+        policy::ChangePolicy,
+        put::WriteObject,
+        remove::{RemoveObject, RemoveObjects},
+        repair::RepairObject,
+        revision::{DescribeObject, MakeCurrent},
+        truncate::TruncateObject,
+    },
+    compat::{
+        delete::{DeleteObject, Deleted},
+        update::{TouchObject, UpdateObject},
+    },
+    operator::replication::Replication,
 };
 use model::{
     AccountName, Container, ContainerLock, ContainerName, DescriptionChanges, ObjectName, Part,

@@ -136,46 +136,5 @@ pub use rpc::metadata::WaitingCaller;
 #[doc(hidden)]
 pub use transport::{AccessKey, LocalConnector};
 
-// Released paths. A new name goes only into its module.
-#[doc(hidden)]
-pub use admin::{
-    AccessAnswer, AccessKeyDetails, AccessKeyInfo, AccessKeys, AccessQuestion, Administrative,
-    Advice, Buckets, Change, ChangesQuery, ChunkCheck, ChunkFooter, ChunkState, Claim, Class,
-    Cluster, ClusterId, ClusterMap, Comparison, DiskStatus, DrainPlan, EditedObject, Explained,
-    Explanation, FailureReason, Failures, Finding, Fitness, Garbage, GoalPlan, GoalRequest,
-    GoalStatus, Health, Iam, IrreversibleChange, Job, JobCounts, JobId, JobKind, Jobs, KeptObject,
-    KmsKey, Levels, Liveness, LocateObject, Located, LocatedChunk, Location, LostObject,
-    MAX_ACCESS_KEYS, MAX_USAGE_ROWS, Member, MemberReport, MembersReport, MoveReport, MoveSettings,
-    MoveStage, NamePage, Node, NodeId, NodeReport, NodeStatus, Note, OneTimeToken, Partition,
-    PartitionId, PartitionTable, Pass, PauseReason, Peer, PlaceOfObject, Placed, Policy, Problem,
-    ProblemKind, RebalancePlan, RecoveryReport, Remains, RepairObject, RepairStatus, Repaired,
-    ReplicaInfo, ReplicaStatus, Replication, ReplicationFailure, ReplicationMode, ReplicationRule,
-    ReplicationStatus, Replications, RewindContainer, RewindFailure, RewindReport, Role,
-    SYSTEM_ACCOUNT, SealingKey, SearchStatus, SetId, SetOrder, SetReport, SetsReport, Slot,
-    SmallObjects, SmallPlace, SpaceForecast, SpaceMeasurement, SpaceReport, SpaceTerm, StopVerdict,
-    Survey, Suspension, TokenKind, Topic, UsageReport, User, UserDetails, Users, Verdict, Volume,
-    VolumeId, VolumeRef, WaitingStatus, Warning, Worker, WorkerChange, WorkerHealth, WorkerSetting,
-    advice, iam, problems,
-};
-#[doc(hidden)]
-pub use requests::{
-    ChangePolicy, CompleteUpload, CreateAccount, CreateContainer, CreateContainers, CreateUpload,
-    DeleteObject, Deleted, DescribeObject, DrainObject, Ending, FlushContainer, Flushed,
-    FolderSize, FolderSizes, HeadObject, Link, LinkObject, Linked, ListContainers, LockObject,
-    MakeCurrent, PolicyChange, PurgeContainer, PutPart, RemoveObject, RemoveObjects, Removed,
-    ShowObject, Snapshot, SnapshotContainer, TouchObject, TruncateObject, Truncated, TrustLevel,
-    UpdateAccount, UpdateContainer, UpdateObject, Uploaded,
-};
-#[doc(hidden)]
-pub use types::{
-    AccountDetails, AccountUsage, Assembly, AuthoredEntry, Authorship, BlobId, Body, BoxIo,
-    BucketUsage, ChunkName, Connect, ContainerId, ContentId, Counters, Damage, DamageKind, Damages,
-    DataKey, DocumentKind, Documents, Encryption, Extent, Frozen, Grant, Grantee, Hash, KeyHolder,
-    KmsKeyRef, MAX_CONDITIONS, MAX_DOCUMENT_BYTES, MAX_GRANTS, MAX_PARTS, Metachunk, Method, Notes,
-    PartsPage, Permission, Precondition, Protection, PublicKey, Revision, Rules, Sealed,
-    SecretError, Sizes, SparseFile, Stages, Subject, TcpConnector, Timings, UnfinishedFile,
-    UploadsPage, VersionEdit, VersionId, VolumeFailure, WriteId, Writer, WriterKind,
-};
-
 #[cfg(test)]
 mod tests;

@@ -6,7 +6,7 @@ use crate::{
     sites::{account, bucket::ReplicationJobs},
 };
 use boxed::boxed;
-use client::JobKind;
+use client::admin::JobKind;
 use futures::future::{join, join5};
 use std::time::Duration;
 use tokio::time::sleep;

@@ -1,7 +1,10 @@
 //! Copies and renames. A copy is a link, which shares the source's stored data.
 
 use crate::{attributes::ObjectSettings, bucket::CairnStore, identifiers::object_name};
-use cairn_client::{Condition, Error as CairnError, Notes, ObjectName, Source, Subject, Version};
+use cairn_client::{
+    Condition, Error as CairnError, ObjectName, Source, Version,
+    types::{Notes, Subject},
+};
 use object_store::{CopyMode, Error, Result, path::Path};
 
 impl CairnStore {

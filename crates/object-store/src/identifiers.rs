@@ -1,7 +1,7 @@
 //! Names, ETags and version IDs, spelt as the S3 gateway spells them. `tests/adapter/s3.rs` compares the two.
 
 use crate::error::invalid;
-use cairn_client::{ObjectEntry, ObjectName, Part, Version, VersionId, Which};
+use cairn_client::{ObjectEntry, ObjectName, Part, Version, Which, types::VersionId};
 use chrono::DateTime;
 use md5::{Digest, Md5};
 use object_store::{ObjectMeta, PutResult, Result, path::Path};

@@ -8,7 +8,10 @@ use crate::{
     put::source_of,
 };
 use async_trait::async_trait;
-use cairn_client::{MAX_PARTS, Part, PartsPage, Upload, UploadId};
+use cairn_client::{
+    Part, Upload, UploadId,
+    types::{MAX_PARTS, PartsPage},
+};
 use object_store::{
     MultipartId, MultipartUpload, PutMultipartOptions, PutPayload, PutResult, Result, UploadPart,
     multipart::{MultipartStore, PartId},

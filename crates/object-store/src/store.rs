@@ -3,7 +3,7 @@
 use crate::{bucket::CairnStore, error::invalid};
 use async_trait::async_trait;
 use bytes::Bytes;
-use cairn_client::{Client, Rules};
+use cairn_client::{Client, types::Rules};
 use futures::stream::BoxStream;
 use object_store::{
     CopyMode, CopyOptions, GetOptions, GetResult, ListResult, MultipartUpload, ObjectMeta,

@@ -3,8 +3,9 @@
 use crate::format;
 use bytes::Bytes;
 use client::{
-    Client, Damage, DamageKind, Source,
+    Client, Source,
     pack::{BlobReader, StreamedBlob, WrittenBlob},
+    types::{Damage, DamageKind},
 };
 use futures::stream;
 use meta::packs::{BlobPlacer, PartitionHandle, SmallObjectInfo};

@@ -4,7 +4,7 @@
 //! enough. The call itself also fails once the client has had no connection at all for the duration of the timeout.
 
 use crate::error::{BindingError, Result};
-use client::{BoxIo, Connect, TcpConnector};
+use client::types::{BoxIo, Connect, TcpConnector};
 use futures::future::{BoxFuture, Either, select};
 use std::{
     io,

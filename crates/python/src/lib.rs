@@ -22,7 +22,7 @@ mod process;
 mod session;
 mod upload;
 
-use client::ContainerId;
+use client::types::ContainerId;
 use pyo3::prelude::*;
 
 /// Computes a container's ID from its account's name and its own name.

@@ -6,7 +6,7 @@ use crate::{
 };
 use client::{
     AccountName, Client, ContainerName, Description, Error, GetObject, Object, ObjectName,
-    PutObject, Source, Timings, TrustLevel,
+    PutObject, Source, requests::TrustLevel, types::Timings,
 };
 use serde_json::{Value, json};
 use std::path::PathBuf;

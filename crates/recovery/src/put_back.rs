@@ -24,7 +24,7 @@ use crate::{
 };
 use boxed::boxed;
 use bucket::{BucketState, Buckets};
-use client::{Client, Error, SealingKey};
+use client::{Client, Error, admin::SealingKey};
 use futures::future::{join_all, try_join_all};
 use model::{Condition, ContainerId, ErrorKind, Precondition, Subject, Versioning};
 use select::{Situation, Verdict};

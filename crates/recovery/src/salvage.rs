@@ -16,7 +16,7 @@ pub use summary::SalvageSummary;
 
 use crate::{Notes, steps};
 use boxed::boxed;
-use client::{Client, Error, SealingKey};
+use client::{Client, Error, admin::SealingKey};
 use copy::{Copied, Copier, Target};
 use destination::Destinations;
 use encrypted::EncryptedSalvage;

@@ -3,7 +3,7 @@
 use super::{RawConnection, TestGateway};
 use crate::harness::{Scene, seeded_bytes};
 use cipher::{HEADER_BYTES, SEGMENT_BYTES};
-use client::Protection;
+use client::types::Protection;
 use std::time::Duration;
 
 #[test]

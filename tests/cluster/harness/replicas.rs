@@ -1,7 +1,11 @@
 //! The state of replicas, as metadata nodes report it.
 
 use super::{cluster::names, scene::Scene};
-use client::{Client, ContainerId, PartitionId, ReplicaStatus};
+use client::{
+    Client,
+    admin::{PartitionId, ReplicaStatus},
+    types::ContainerId,
+};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The replicas of each responding node, by the node's address.

@@ -6,9 +6,11 @@ use std::{io::Write, net::TcpStream, time::Instant};
 
 /// Creates `count` orphan chunks: hard links to a chunk file, with old write IDs that no metadata references.
 fn add_orphans(file: &Path, count: u16) {
-    let name: client::ChunkName = file.file_name().unwrap().to_str().unwrap().parse().unwrap();
+    let name: client::types::ChunkName =
+        file.file_name().unwrap().to_str().unwrap().parse().unwrap();
     for number in 0..count {
-        let mut orphan = client::ChunkName { write: client::WriteId::new(1, 0), ..name };
+        let mut orphan =
+            client::types::ChunkName { write: client::types::WriteId::new(1, 0), ..name };
         orphan.blob.0[4..6].copy_from_slice(&number.to_be_bytes());
         orphan.blob.0[6] ^= 1;
         std::fs::hard_link(file, file.with_file_name(orphan.to_string())).unwrap();

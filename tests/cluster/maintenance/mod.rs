@@ -15,7 +15,7 @@ use crate::harness::{
     CliOutput, DaemonId, Scene, Store, TestCluster, chunk_files, eventually, leader_of, names,
     read_volume_id, seeded_bytes,
 };
-use client::{Client, VolumeId};
+use client::{Client, admin::VolumeId};
 use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::Value;
 use std::{

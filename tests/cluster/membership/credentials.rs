@@ -52,8 +52,9 @@ fn machines_join_with_tokens_and_use_only_tls() {
     store.wait_until_packed();
 
     // A console token cannot be used as a join token, nor the reverse.
-    let (cluster, root) = (client.cluster(), client::TokenKind::Console("root".parse().unwrap()));
-    let [console, machine] = [root, client::TokenKind::Machine]
+    let (cluster, root) =
+        (client.cluster(), client::admin::TokenKind::Console("root".parse().unwrap()));
+    let [console, machine] = [root, client::admin::TokenKind::Machine]
         .map(|kind| scene.run(cluster.create_token(kind, TIMEOUT)).unwrap());
     assert!(scene.run(console.redeem(&addresses[..1], TIMEOUT)).is_err());
     assert!(scene.run(cluster.redeem_console_token(&machine.secret)).is_err());

@@ -1,7 +1,10 @@
 //! Encrypted objects that were written after the backup.
 
 use crate::harness::{CHUNKED_BYTES, Scene, Store, names, seeded_bytes, server_arguments_with};
-use client::{Encryption, KeyHolder, KeyId, Protection, Sealed, WrappingKey};
+use client::{
+    KeyId, WrappingKey,
+    types::{Encryption, KeyHolder, Protection, Sealed},
+};
 use serde_json::{Value, json};
 
 #[test]
@@ -133,7 +136,7 @@ async fn write_with_keys(
         let upload = client.list_parts(account, container, object, id, 0, 0).await?.upload;
         for (number, bytes) in [(1, &clear[..70_000]), (2, &clear[70_000..])] {
             let put = client.put_part(account, container, &upload, number, bytes.to_vec());
-            key.iter().cloned().fold(put, client::PutPart::encrypt_with).await?;
+            key.iter().cloned().fold(put, client::requests::PutPart::encrypt_with).await?;
         }
     }
     let whole = client.get_object(account, container, &"before".parse()?).cipher_text().await?;

@@ -82,8 +82,9 @@ fn trash_from_after_the_backup_is_purged() {
 
     let volume = cluster.volumes(0).remove(0);
     let file = chunk_files(&volume).remove(0);
-    let name: client::ChunkName = file.file_name().unwrap().to_str().unwrap().parse().unwrap();
-    let replaced = client::ChunkName { write: client::WriteId::new(1, 0), ..name };
+    let name: client::types::ChunkName =
+        file.file_name().unwrap().to_str().unwrap().parse().unwrap();
+    let replaced = client::types::ChunkName { write: client::types::WriteId::new(1, 0), ..name };
     let trashed = volume.join("trash").join(replaced.to_string());
     std::fs::create_dir_all(volume.join("trash")).unwrap();
     std::fs::copy(&file, &trashed).unwrap();

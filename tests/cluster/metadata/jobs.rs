@@ -1,7 +1,7 @@
 //! The list of due jobs that gateways poll.
 
 use crate::harness::{Scene, TestCluster};
-use client::DocumentKind;
+use client::types::DocumentKind;
 use futures::{StreamExt, stream};
 use model::{AccountName, ContainerName};
 use std::time::Duration;

@@ -3,7 +3,7 @@
 use crate::harness::{
     DaemonId, Scene, TestCluster, chunk_files, names, read_volume_id, seeded_bytes,
 };
-use client::TrustLevel;
+use client::requests::TrustLevel;
 use std::time::Duration;
 
 const PART_BYTES: usize = 1000;

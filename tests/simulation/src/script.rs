@@ -12,7 +12,10 @@ use crate::{
     run::{Options, run},
     workload::{ClientRole, connect},
 };
-use client::{Client, Health, Survey};
+use client::{
+    Client,
+    admin::{Health, Survey},
+};
 use futures::{FutureExt, future::LocalBoxFuture};
 use model::VolumeId;
 use std::{cell::RefCell, rc::Rc, sync::Arc, time::Duration};

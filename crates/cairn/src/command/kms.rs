@@ -6,7 +6,11 @@ use crate::{
     failure::usage,
     output::{Output, Table, printable, time},
 };
-use client::{AccountName, ErrorKind, Iam, KmsKey, KmsKeyRef, Subject};
+use client::{
+    AccountName, ErrorKind,
+    admin::{Iam, KmsKey},
+    types::{KmsKeyRef, Subject},
+};
 use model::Sealed;
 use serde::Serialize;
 

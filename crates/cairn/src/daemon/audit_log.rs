@@ -3,7 +3,7 @@
 use super::audit_bucket::AuditBucket;
 use crate::{config::AuditSettings, failure::usage};
 use audit::{AuditLog, Event, Kind};
-use client::{AccountName, Client, ContainerName, DocumentKind, Error, Source};
+use client::{AccountName, Client, ContainerName, Error, Source, types::DocumentKind};
 use s3::settings::BucketSettings;
 use std::{
     fs::{File, TryLockError},

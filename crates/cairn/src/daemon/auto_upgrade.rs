@@ -2,7 +2,7 @@
 
 use crate::output::level_number;
 use anyhow::Context;
-use client::{Client, Error, Levels};
+use client::{Client, Error, admin::Levels};
 use meta::Config;
 use std::{
     path::{Path, PathBuf},

@@ -3,7 +3,7 @@
 use super::operator_password::PasswordStorage;
 use crate::{config::DEFAULT_CONSOLE, credentials, failure::chain};
 use anyhow::Context;
-use client::{Client, Credentials, Error, PublicKey, Role, UserName};
+use client::{Client, Credentials, Error, UserName, admin::Role, types::PublicKey};
 use meta::Node;
 use std::{collections::BTreeSet, path::Path, time::Duration};
 

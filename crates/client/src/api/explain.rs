@@ -1,6 +1,10 @@
 //! The state of each chunk of an object, and the losses that the object survives.
 
-use crate::{ChunkState, Client, Error, LocatedChunk, Placed};
+use crate::{
+    Client, Error,
+    api::locate::{LocatedChunk, Placed},
+    rpc::chunk_servers::ChunkState,
+};
 use boxed::boxed;
 use diagnosis::{Explanation, UsableChunks};
 use model::{AccountName, ClusterMap, ContainerName, ObjectName, Version};

@@ -6,10 +6,11 @@ mod reader;
 pub use reader::ObjectReader;
 
 use crate::{
-    ByteRange, Damages, Download, Error,
+    ByteRange, Download, Error,
     builder::{awaitable, names_revision},
     counters::Counters,
     read::{
+        damage::Damages,
         locate::{LocateMode, LocatedRevision, locate_with_hint, read_hint},
         open::start_download,
         parts::{PartPager, PartQuery},

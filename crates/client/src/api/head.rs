@@ -1,7 +1,7 @@
 //! Existence checks for objects, optionally including their chunks.
 
 use crate::{
-    ChunkState, Client, Error, VolumeRef,
+    Client, Error,
     api::locate::{LocatedExtents, chunk_maps},
     builder::{awaitable, names_revision},
     read::{
@@ -9,7 +9,11 @@ use crate::{
         small::{SmallLocation, metachunk_ranges},
         version::report_states,
     },
-    rpc::{container_handle::ContainerHandle, context::ClientContext},
+    rpc::{
+        chunk_servers::{ChunkState, VolumeRef},
+        container_handle::ContainerHandle,
+        context::ClientContext,
+    },
     write::chunk_copy::layout_of,
 };
 use futures::{StreamExt, TryStreamExt, stream};

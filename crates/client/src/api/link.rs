@@ -7,8 +7,9 @@ mod source;
 pub(crate) use source::LinkSource;
 
 use crate::{
-    Changed, Client, Error, VolumeFailure,
+    Changed, Client, Error,
     builder::{awaitable, names_revision, of_a_request, takes_conditions},
+    error::VolumeFailure,
     read::{
         locate::{LocateMode, LocatedRevision, locate_revision},
         parts::PartPager,

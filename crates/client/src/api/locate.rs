@@ -1,7 +1,7 @@
 //! The locations and states of an object's chunks.
 
 use crate::{
-    ChunkState, Client, Error, VolumeRef,
+    Client, Error,
     builder::{awaitable, names_revision},
     read::{
         locate::{LocateMode, LocatedRevision, locate_revision},
@@ -9,7 +9,11 @@ use crate::{
         small::metachunk_ranges,
         version::report_states,
     },
-    rpc::{container_handle::ContainerHandle, context::ClientContext},
+    rpc::{
+        chunk_servers::{ChunkState, VolumeRef},
+        container_handle::ContainerHandle,
+        context::ClientContext,
+    },
 };
 use futures::{
     StreamExt, TryStreamExt,

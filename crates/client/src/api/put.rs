@@ -6,8 +6,9 @@ mod writer;
 pub use writer::{ObjectWriter, WriteObject};
 
 use crate::{
-    Error, VolumeFailure,
+    Error,
     builder::{awaitable, of_a_request, takes_conditions, takes_properties},
+    error::VolumeFailure,
     rpc::{
         container_handle::ContainerHandle,
         context::{ClientContext, UploadDefaults},

@@ -7,8 +7,9 @@ mod sync;
 pub use sync::{SyncData, SyncObject};
 
 use crate::{
-    Client, CreateUpload, Error, PutPart, Replication, Source,
-    operator::replication::replication_call,
+    Client, Error, Source,
+    api::multipart::{CreateUpload, PutPart},
+    operator::replication::{Replication, replication_call},
     rpc::{
         container_handle::ContainerHandle, context::ClientContext, metadata::call,
         upload_handle::upload_error,

@@ -9,7 +9,8 @@ mod import;
 mod lease;
 
 use crate::{
-    Client, Error, Removed,
+    Client, Error,
+    api::purge::Removed,
     builder::awaitable,
     rpc::{
         container_handle::ContainerHandle,

@@ -1,13 +1,15 @@
 //! Truncates objects.
 
 use crate::{
-    Client, Damages, Error, Source, VolumeRef,
+    Client, Error, Source,
     builder::awaitable,
     read::{
+        damage::Damages,
         locate::{LocateMode, LocatedRevision, locate_revision},
         open::start_download,
     },
     rpc::{
+        chunk_servers::VolumeRef,
         container_handle::ContainerHandle,
         context::ClientContext,
         metadata::{MetadataRpc, call},

@@ -1,7 +1,8 @@
 //! Asks whether a request would be allowed.
 
 use crate::{
-    Error, Iam,
+    Error,
+    operator::iam::Iam,
     rpc::metadata::{DIRECTORY, call},
 };
 use boxed::boxed;

@@ -3,8 +3,8 @@
 //! A gateway reports to any one metadata node, and gets its watches from that node. So each call here goes to all nodes.
 
 use crate::{
-    Cluster, Error,
-    operator::cluster::MAX_CONCURRENT_NODES,
+    Error,
+    operator::cluster::{Cluster, MAX_CONCURRENT_NODES},
     rpc::metadata::{AttemptError, MAX_MESSAGE_BYTES, with_level},
 };
 use boxed::boxed;

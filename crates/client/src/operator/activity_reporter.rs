@@ -1,7 +1,7 @@
 //! Sends each of a gateway's activity reports to at most one metadata node, so that no request counts twice.
 
 use super::activity::{ActivityCall, decode, encode};
-use crate::{Cluster, Error};
+use crate::{Error, operator::cluster::Cluster};
 use boxed::boxed;
 use model::activity::{Report, Tables, TraceBatch, Watch};
 use proto::v1;

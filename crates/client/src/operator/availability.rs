@@ -1,6 +1,6 @@
 //! For the health checks of a gateway: whether all partitions serve, and whether a fault is the gateway's own.
 
-use crate::{Client, Cluster, Error, rpc::volume_health::TransferProgress};
+use crate::{Client, Error, operator::cluster::Cluster, rpc::volume_health::TransferProgress};
 use boxed::boxed;
 use futures::{StreamExt, stream::FuturesUnordered};
 use model::{ClusterMap, NodeId, Partition, PartitionId};

@@ -1,7 +1,8 @@
 //! The jumps of the cluster's clock.
 
 use crate::{
-    Cluster, Error,
+    Error,
+    operator::cluster::Cluster,
     rpc::metadata::{CallRoute, DIRECTORY, MetadataRpc, call},
 };
 use boxed::boxed;

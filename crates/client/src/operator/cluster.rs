@@ -1,8 +1,8 @@
 //! Cluster administration: the cluster map, volumes, policies and node status.
 
 use crate::{
-    Client, Error, Replications,
-    operator::gateway_workers::GatewayReports,
+    Client, Error,
+    operator::{gateway_workers::GatewayReports, replication::Replications},
     rpc::metadata::{CallRoute, DIRECTORY, MAX_MESSAGE_BYTES, MetadataRpc, NodeChannel, call},
 };
 use boxed::boxed;

@@ -26,7 +26,7 @@ impl Client {
     /// Passes a login with a verified secret key through the limit on failed logins and the audit log.
     ///
     /// # Errors
-    /// As [`crate::Users::authenticate_from`].
+    /// As [`crate::admin::Users::authenticate_from`].
     #[boxed]
     pub async fn admit_console_key(
         &self,

@@ -1,7 +1,8 @@
 //! The workers that run in gateways: their reports, and their limits.
 
 use crate::{
-    Cluster, Error,
+    Error,
+    operator::cluster::Cluster,
     rpc::metadata::{DIRECTORY, call},
 };
 use boxed::boxed;

@@ -1,8 +1,8 @@
 //! Plans and sets redundancy goals.
 
 use crate::{
-    Cluster, Error,
-    operator::survey::CENSUS_TIMEOUT,
+    Error,
+    operator::{cluster::Cluster, survey::CENSUS_TIMEOUT},
     rpc::metadata::{DIRECTORY, call},
 };
 use boxed::boxed;
@@ -22,7 +22,7 @@ impl Cluster {
     }
 
     /// Sets a goal as planned. New objects follow it at once, and stored objects are re-encoded in the background.
-    /// [`Survey::goal_statuses`](crate::Survey::goal_statuses) shows the progress.
+    /// [`Survey::goal_statuses`](crate::admin::Survey::goal_statuses) shows the progress.
     ///
     /// # Errors
     /// [`Error::Conflict`] if the cluster map has changed since the plan.

@@ -1,7 +1,8 @@
 //! Identities and KMS keys, for operators and gateways.
 
 use crate::{
-    Client, Cluster, Error,
+    Client, Error,
+    operator::cluster::Cluster,
     rpc::metadata::{DIRECTORY, call},
 };
 use boxed::boxed;

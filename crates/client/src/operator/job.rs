@@ -1,7 +1,8 @@
 //! The background jobs that gateways share: lifecycle passes and event deliveries.
 
 use crate::{
-    Client, Error, Replications,
+    Client, Error,
+    operator::replication::Replications,
     rpc::metadata::{CallRoute, DIRECTORY, MetadataRpc, call},
 };
 use boxed::boxed;

@@ -1,7 +1,8 @@
 //! The cluster's feature level. Partitions use no format unknown to older releases until an operator upgrades.
 
 use crate::{
-    Cluster, Error, NodeReport,
+    Error,
+    operator::cluster::{Cluster, NodeReport},
     rpc::metadata::{CallRoute, call},
 };
 use boxed::boxed;

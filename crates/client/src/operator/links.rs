@@ -1,6 +1,6 @@
 //! The links between daemons: each daemon probes and reports its own, and an operator's client combines the reports.
 
-use crate::{Cluster, Error};
+use crate::{Error, operator::cluster::Cluster};
 use boxed::boxed;
 use diagnosis::{FaultyLink, Warning};
 use futures::future::{join_all, try_join_all};

@@ -1,8 +1,8 @@
 //! Control of background work: worker settings, volume drains and pauses, garbage collection.
 
 use crate::{
-    Cluster, Error,
-    operator::survey::CENSUS_TIMEOUT,
+    Error,
+    operator::{cluster::Cluster, survey::CENSUS_TIMEOUT},
     rpc::metadata::{CallRoute, DIRECTORY, call},
 };
 use boxed::boxed;

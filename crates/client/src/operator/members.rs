@@ -1,7 +1,8 @@
 //! Membership of metadata nodes, and single-use tokens for joining a cluster or logging in to the console.
 
 use crate::{
-    Client, Cluster, Error,
+    Client, Error,
+    operator::cluster::Cluster,
     rpc::metadata::{DIRECTORY, call},
 };
 use boxed::boxed;

@@ -1,7 +1,8 @@
 //! Backups of the metadata, and the recovery that follows a restore.
 
 use crate::{
-    Cluster, Error,
+    Error,
+    operator::cluster::Cluster,
     rpc::metadata::{CallRoute, DIRECTORY, call},
 };
 use boxed::boxed;

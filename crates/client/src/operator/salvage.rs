@@ -1,7 +1,8 @@
 //! What a salvage reads from the metadata nodes. These calls need a daemon's rights.
 
 use crate::{
-    Cluster, Error,
+    Error,
+    operator::cluster::Cluster,
     rpc::metadata::{CallRoute, call},
 };
 use boxed::boxed;

@@ -1,7 +1,8 @@
 //! Replica sets of metadata nodes, and the moves of partitions between them.
 
 use crate::{
-    Cluster, Error,
+    Error,
+    operator::cluster::Cluster,
     rpc::metadata::{CallRoute, DIRECTORY, call},
 };
 use boxed::boxed;

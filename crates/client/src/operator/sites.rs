@@ -1,8 +1,8 @@
 //! Remotes, account mirrors and fences, for gateways and the command line. These calls are not part of the stable API.
 
 use crate::{
-    Client, Error, Replication,
-    operator::replication::replication_call,
+    Client, Error,
+    operator::replication::{Replication, replication_call},
     rpc::metadata::{DIRECTORY, MetadataRpc, call},
 };
 use boxed::boxed;

@@ -1,7 +1,8 @@
 //! The usage of all accounts, and the space on the volumes.
 
 use crate::{
-    Cluster, Error,
+    Error,
+    operator::cluster::Cluster,
     rpc::metadata::{DIRECTORY, call},
 };
 use boxed::boxed;
@@ -10,7 +11,7 @@ use proto::v1::{self, upkeep_client::UpkeepClient};
 
 impl Cluster {
     /// Lists the `limit` largest accounts and buckets: at least one of each, and at most
-    /// [`MAX_USAGE_ROWS`](crate::MAX_USAGE_ROWS). For operators.
+    /// [`MAX_USAGE_ROWS`](crate::admin::MAX_USAGE_ROWS). For operators.
     #[boxed]
     pub async fn usage(&self, limit: u32) -> Result<UsageReport, Error> {
         let request = v1::GetUsageRequest { limit };

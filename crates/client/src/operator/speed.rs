@@ -1,6 +1,6 @@
 //! Gathers what the verdict on speed needs.
 
-use crate::Cluster;
+use crate::operator::cluster::Cluster;
 use boxed::boxed;
 use diagnosis::SpeedReport;
 use model::activity::Activity;

@@ -1,8 +1,8 @@
 //! Collects the reports of all metadata nodes on redundancy (the census) and on background work.
 
 use crate::{
-    Cluster, Error,
-    operator::cluster::MAX_CONCURRENT_NODES,
+    Error,
+    operator::cluster::{Cluster, MAX_CONCURRENT_NODES},
     rpc::metadata::{MAX_MESSAGE_BYTES, with_level},
 };
 use boxed::boxed;

@@ -1,4 +1,4 @@
-//! The suspension of accounts. [`Users::set_suspended`](crate::Users::set_suspended) suspends a single user.
+//! The suspension of accounts. [`Users::set_suspended`](crate::admin::Users::set_suspended) suspends a single user.
 
 use crate::{
     Client, Error,

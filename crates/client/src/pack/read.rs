@@ -2,8 +2,12 @@
 
 use super::to_service_error;
 use crate::{
-    Client, Damage, Damages, Download, Error, VolumeRef,
-    read::reader::{self, ChunkLocations, ReadContext, ReadMetadata, ReadSection},
+    Client, Download, Error,
+    read::{
+        damage::{Damage, Damages},
+        reader::{self, ChunkLocations, ReadContext, ReadMetadata, ReadSection},
+    },
+    rpc::chunk_servers::VolumeRef,
 };
 use boxed::boxed;
 use bytes::{Bytes, BytesMut};

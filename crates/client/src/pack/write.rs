@@ -2,8 +2,11 @@
 
 use super::to_service_error;
 use crate::{
-    Client, Damage, DamageKind, Error, Source,
-    read::reader::hash_mismatch,
+    Client, Error, Source,
+    read::{
+        damage::{Damage, DamageKind},
+        reader::hash_mismatch,
+    },
     rpc::container_handle::ContainerHandle,
     write::{
         blob::BlobWrite, commit_outcome::abort, metachunk::MetachunkPlacement,

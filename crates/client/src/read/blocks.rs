@@ -1,8 +1,11 @@
 //! Streams the blocks of one chunk from its server and verifies each on arrival.
 
 use crate::{
-    Error, VolumeRef,
-    rpc::{chunk_servers::ChunkClient, volume_health::MAX_QUEUE_TIME},
+    Error,
+    rpc::{
+        chunk_servers::{ChunkClient, VolumeRef},
+        volume_health::MAX_QUEUE_TIME,
+    },
 };
 use bytes::Bytes;
 use http_body_util::BodyExt;

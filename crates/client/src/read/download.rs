@@ -1,7 +1,10 @@
 //! The stream that delivers an object's data to the caller.
 
 use crate::{
-    Damages, Error, memory::MemoryPermit, read::locate::LocatedRevision, timings::StageTimer,
+    Error,
+    memory::MemoryPermit,
+    read::{damage::Damages, locate::LocatedRevision},
+    timings::StageTimer,
 };
 use boxed::boxed;
 use bytes::{Bytes, BytesMut};

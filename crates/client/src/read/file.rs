@@ -1,6 +1,6 @@
 //! Atomic downloads into files: the path holds either the complete new file or the previous one.
 
-use crate::{Download, Error, SparseFile, error::with_path};
+use crate::{Download, Error, error::with_path, read::sparse::SparseFile};
 use futures::StreamExt;
 use std::{
     ffi::OsString,

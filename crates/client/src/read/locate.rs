@@ -1,10 +1,11 @@
 //! Fetches the metadata of a revision (a version or a delete marker), and the location of its data.
 
 use crate::{
-    ByteRange, Error, VolumeRef,
+    ByteRange, Error,
     read::small::SmallLocation,
     rpc::{
-        capabilities::volumes_with_capabilities, container_handle::ContainerHandle, metadata::call,
+        capabilities::volumes_with_capabilities, chunk_servers::VolumeRef,
+        container_handle::ContainerHandle, metadata::call,
     },
 };
 use model::{Object, ObjectName, SmallPlace, Which};

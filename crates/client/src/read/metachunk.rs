@@ -1,13 +1,13 @@
 //! Reads a range of one metachunk: runs a [`StripeReader`] over HTTP GETs.
 
 use crate::{
-    Error, VolumeRef,
+    Error,
     counters::Counters,
     read::{
         blocks::{BlockStream, ChunkSource, needed_positions, stripe_slices},
         reader::{ChunkLocations, ReadContext, ReaderSink, replaced_error},
     },
-    rpc::chunk_servers::{MEMORY_RETRY_DELAY, MEMORY_TIMEOUT},
+    rpc::chunk_servers::{MEMORY_RETRY_DELAY, MEMORY_TIMEOUT, VolumeRef},
 };
 use bytes::Bytes;
 use model::{BlobId, Extent, Metachunk, Method, error_condition::TOO_MANY_TRANSFERS};

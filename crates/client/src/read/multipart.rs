@@ -1,12 +1,14 @@
 //! Reads a multipart object by treating each page of parts as a separate object.
 
 use crate::{
-    Damage, Error, VolumeRef,
+    Error,
     read::{
+        damage::Damage,
         parts::{LocatedParts, PartPager},
         reader::{ChunkLocations, HashedSpan, ReadMetadata, ReadSection, SectionStream},
         version::VersionMetadata,
     },
+    rpc::chunk_servers::VolumeRef,
 };
 use futures::{StreamExt, TryStreamExt, future::BoxFuture, stream};
 use model::{Body, Object};

@@ -1,14 +1,15 @@
 //! Starts the download of a located version that has chunks of its own.
 
 use crate::{
-    Damages, Download, Error, VolumeRef,
+    Download, Error,
     read::{
+        damage::Damages,
         multipart::MultipartRead,
         parts::PartPager,
         reader::{self, ChunkLocations, ReadContext, ReadSection},
         version::VersionMetadata,
     },
-    rpc::{container_handle::ContainerHandle, context::ClientContext},
+    rpc::{chunk_servers::VolumeRef, container_handle::ContainerHandle, context::ClientContext},
 };
 use model::{Object, Which};
 use std::{ops::Range, sync::Arc};

@@ -2,9 +2,10 @@
 //! version that was replaced.
 
 use crate::{
-    Error, VolumeRef,
+    Error,
     rpc::{
         capabilities::{CapabilitySet, volumes_with_capabilities},
+        chunk_servers::VolumeRef,
         container_handle::ContainerHandle,
         metadata::call,
         upload_handle::UploadHandle,

@@ -2,11 +2,15 @@
 //! damage.
 
 use crate::{
-    Damage, Damages, Error, VolumeRef,
+    Error,
     counters::Counters,
     memory::{TransferMemory, TransferWindow},
-    read::{download::ReaderMessage, metachunk::MetachunkReader},
-    rpc::chunk_servers::ChunkClient,
+    read::{
+        damage::{Damage, Damages},
+        download::ReaderMessage,
+        metachunk::MetachunkReader,
+    },
+    rpc::chunk_servers::{ChunkClient, VolumeRef},
 };
 use bytes::Bytes;
 use futures::{

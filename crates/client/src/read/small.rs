@@ -1,6 +1,6 @@
 //! The location of a small object's data: inline in the metadata, or in a pack.
 
-use crate::{ChunkState, Error};
+use crate::{Error, rpc::chunk_servers::ChunkState};
 use bytes::Bytes;
 use model::{Extent, Hash, SmallPlace};
 use proto::v1::{self, pack_chunk::State};

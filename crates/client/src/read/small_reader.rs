@@ -3,9 +3,10 @@
 mod direct;
 
 use crate::{
-    Damage, Damages, Download, Error, VolumeRef,
+    Download, Error,
     counters::Counters,
     read::{
+        damage::{Damage, Damages},
         locate::{LocateMode, LocatedRevision, locate_revision},
         reader::{
             self, ChunkLocations, ReadContext, ReadMetadata, ReadSection, hash_mismatch,
@@ -14,7 +15,7 @@ use crate::{
         small::hash_of,
         version::VersionMetadata,
     },
-    rpc::{container_handle::ContainerHandle, context::ClientContext},
+    rpc::{chunk_servers::VolumeRef, container_handle::ContainerHandle, context::ClientContext},
 };
 use bytes::Bytes;
 use futures::future::BoxFuture;

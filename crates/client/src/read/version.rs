@@ -2,12 +2,17 @@
 //! damage.
 
 use crate::{
-    ChunkState, Damage, DamageKind, Error, VolumeRef,
+    Error,
     read::{
+        damage::{Damage, DamageKind},
         locate::{LocateMode, LocatedRevision, fetch_metadata, locate_revision},
         reader::{DAMAGES_PER_REPORT, REPORT_WAIT, ReadMetadata, replaced_error},
     },
-    rpc::{container_handle::ContainerHandle, metadata::call},
+    rpc::{
+        chunk_servers::{ChunkState, VolumeRef},
+        container_handle::ContainerHandle,
+        metadata::call,
+    },
 };
 use futures::future::BoxFuture;
 use model::{BlobId, ChunkName, Object, ObjectName, Version, VolumeId, Which};

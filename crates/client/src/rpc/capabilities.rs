@@ -1,6 +1,6 @@
 //! Capabilities: signed permissions that partition leaders issue and chunk servers require for each request.
 
-use crate::VolumeRef;
+use crate::rpc::chunk_servers::VolumeRef;
 use http::HeaderValue;
 use model::{BlobId, VolumeId};
 use proto::v1;

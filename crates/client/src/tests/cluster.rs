@@ -1,11 +1,14 @@
 //! A chunk server with many volumes on a loopback socket, with fault injection, and fakes for the metadata.
 
 use crate::{
-    Damage, Damages, Download, Error, Source, VolumeRef,
+    Download, Error, Source,
     counters::Counters,
     memory::TransferMemory,
-    read::reader::{self, ChunkLocations, ReadContext, ReadMetadata},
-    rpc::chunk_servers::ChunkClient,
+    read::{
+        damage::{Damage, Damages},
+        reader::{self, ChunkLocations, ReadContext, ReadMetadata},
+    },
+    rpc::chunk_servers::{ChunkClient, VolumeRef},
     write::{
         metachunk::{MetachunkPlacement, Relocation, WriteContext},
         orphans::OrphanGuard,

@@ -3,9 +3,9 @@
 mod caller;
 mod small;
 
-use crate::{Client, Error, Precondition};
+use crate::{Client, Error};
 use futures::{FutureExt, future::BoxFuture};
-use model::{ClusterMap, ErrorKind, Policy, Subject};
+use model::{ClusterMap, ErrorKind, Policy, Precondition, Subject};
 use parking_lot::Mutex;
 use proto::v1::{
     self,

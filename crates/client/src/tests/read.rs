@@ -1,5 +1,10 @@
 use super::cluster::{BLOB, ChunkFixture, FakeMetadata, VolumeFault, policy, test_data, wait_for};
-use crate::{ChunkState, DamageKind, Damages, Error, write::writer::WrittenData};
+use crate::{
+    Error,
+    read::damage::{DamageKind, Damages},
+    rpc::chunk_servers::ChunkState,
+    write::writer::WrittenData,
+};
 use bytes::Bytes;
 use futures::StreamExt;
 use model::{ChunkName, Object, Policy, VolumeId, WriteId};
@@ -45,11 +50,11 @@ impl StoredFixture {
         std::fs::write(&path, bytes).unwrap();
     }
 
-    async fn read_all(&self) -> (Result<Bytes, Error>, Vec<crate::Damage>) {
+    async fn read_all(&self) -> (Result<Bytes, Error>, Vec<crate::read::damage::Damage>) {
         self.cluster.read(&self.object, 0..self.data.len() as u64).await
     }
 
-    async fn assert_reads(&self, case: &str) -> Vec<crate::Damage> {
+    async fn assert_reads(&self, case: &str) -> Vec<crate::read::damage::Damage> {
         let (read, damages) = self.read_all().await;
         assert!(read.unwrap() == self.data, "{case}");
         damages
@@ -322,7 +327,10 @@ async fn inspect_reports_chunk_states() {
     );
     assert_eq!(states[1], ChunkState::Missing);
     assert!(matches!(states[2], ChunkState::Damaged { .. }), "{states:?}");
-    let nowhere = crate::VolumeRef { address: "127.0.0.1:1".into(), ..volumes[0].clone() };
+    let nowhere = crate::rpc::chunk_servers::VolumeRef {
+        address: "127.0.0.1:1".into(),
+        ..volumes[0].clone()
+    };
     let state = fixture.cluster.servers.inspect(&nowhere, &fixture.chunk(0, 0).1).await;
     assert!(matches!(state, ChunkState::Unknown { .. }), "{state:?}");
 }

@@ -1,10 +1,11 @@
 //! Copies each chunk of a version to a new name on the same volume.
 
 use crate::{
-    Error, VolumeFailure, VolumeRef,
+    Error,
+    error::VolumeFailure,
     rpc::{
         capabilities::CapabilitySet,
-        chunk_servers::{ChunkClient, ChunkCopyError},
+        chunk_servers::{ChunkClient, ChunkCopyError, VolumeRef},
         context::ClientContext,
     },
     write::orphans::OrphanGuard,

@@ -1,7 +1,8 @@
 //! The commit that turns durable chunks into a version: the last step of uploads and links.
 
 use crate::{
-    Error, VolumeFailure,
+    Error,
+    error::VolumeFailure,
     rpc::{
         container_handle::ContainerHandle,
         metadata::{MetadataRpc, call},

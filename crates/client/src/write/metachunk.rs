@@ -3,9 +3,13 @@
 mod driver;
 
 use crate::{
-    Error, VolumeFailure, VolumeRef,
+    Error,
     counters::Counters,
-    rpc::{body_queue::BodyQueue, chunk_servers::ChunkClient},
+    error::VolumeFailure,
+    rpc::{
+        body_queue::BodyQueue,
+        chunk_servers::{ChunkClient, VolumeRef},
+    },
     write::{encoder::BlockSlices, orphans::OrphanGuard},
 };
 use bytes::Bytes;

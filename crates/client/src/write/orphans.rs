@@ -1,6 +1,6 @@
 //! Tracks an upload's chunks, and deletes the orphans when that is safe.
 
-use crate::{VolumeRef, rpc::chunk_servers::ChunkClient};
+use crate::rpc::chunk_servers::{ChunkClient, VolumeRef};
 use futures::{StreamExt, stream};
 use model::ChunkName;
 use parking_lot::Mutex;

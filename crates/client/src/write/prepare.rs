@@ -1,9 +1,10 @@
 //! The `Prepare` call, which obtains a blob ID and volumes for an upload.
 
 use crate::{
-    Error, VolumeRef,
+    Error,
     rpc::{
         capabilities::{CapabilitySet, volumes_with_capabilities},
+        chunk_servers::VolumeRef,
         container_handle::ContainerHandle,
         metadata::call,
     },

@@ -3,7 +3,8 @@
 mod rewrite;
 
 use crate::{
-    Error, VolumeFailure,
+    Error,
+    error::VolumeFailure,
     memory::{TransferMemory, TransferWindow},
     write::{
         encoder::{self, MetachunkChecksums, StripeBuffer, StripeEncoder, buffer_bytes},

@@ -1,7 +1,10 @@
 //! Access keys and the master key.
 
 use crate::cluster::{StoreFixture, secret};
-use cairn_client::{AccessKeyId, Client, Error, Role, SealingKey, SecretKey, UserKey, UserName};
+use cairn_client::{
+    AccessKeyId, Client, Error, SecretKey, UserKey, UserName,
+    admin::{Role, SealingKey},
+};
 
 fn key_pair(byte: u8) -> (AccessKeyId, SecretKey) {
     (AccessKeyId::generate([byte; 18]), SecretKey::generate([byte; 40]))

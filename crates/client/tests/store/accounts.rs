@@ -1,7 +1,7 @@
 //! Accounts and containers.
 
 use crate::cluster::{StoreFixture, account, container, object};
-use cairn_client::{ContainerId, Error, Versioning};
+use cairn_client::{Error, Versioning, types::ContainerId};
 
 #[tokio::test]
 async fn many_containers_are_created_by_one_call() {

@@ -1,7 +1,10 @@
 //! Appends and content IDs.
 
 use crate::cluster::{StoreFixture, account, container, object, read, test_data, wait_for};
-use cairn_client::{ContentId, Error, Precondition, Version, Versioning};
+use cairn_client::{
+    Error, Version, Versioning,
+    types::{ContentId, Precondition},
+};
 
 #[tokio::test]
 async fn append_extends_an_object() {

@@ -2,7 +2,9 @@
 
 use crate::cluster::{StoreFixture, account, container, object, stones};
 use cairn_client::{
-    Cause, Client, Container, DocumentKind, Error, EventKind, JobCounts, JobId, JobStep, Via,
+    Cause, Client, Container, Error, EventKind, JobStep, Via,
+    admin::{JobCounts, JobId},
+    types::DocumentKind,
 };
 
 async fn create_with_configuration(client: &Client, name: &str, kind: DocumentKind) -> Container {

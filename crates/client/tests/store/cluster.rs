@@ -3,8 +3,8 @@
 use crate::volume_disk::VolumeDisk;
 use async_trait::async_trait;
 use cairn_client::{
-    AccountName, Client, Connect, ContainerName, InContainer, LocalConnector, ObjectEntry,
-    ObjectName, VolumeId,
+    AccountName, Client, ContainerName, InContainer, LocalConnector, ObjectEntry, ObjectName,
+    admin::VolumeId, types::Connect,
 };
 use chunk::{
     ChunkServer, DirectoryApi, HeartbeatReply, RegistrationReply, VolumeConfig, VolumeHeartbeat,
@@ -267,7 +267,8 @@ impl StoreFixture {
 
     async fn wait_for_volumes(&self) {
         // Wait until the directory has registered each volume, and the chunk server has received its ID.
-        let is_registered = |v: &cairn_client::Volume| self.server.volumes().get(v.id).is_ok();
+        let is_registered =
+            |v: &cairn_client::admin::Volume| self.server.volumes().get(v.id).is_ok();
         let waiting = async {
             let cluster = self.client.cluster();
             let expected = VOLUMES as usize;

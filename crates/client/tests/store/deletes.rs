@@ -1,7 +1,7 @@
 //! Deleting objects, purging old versions, and emptying (flushing) containers.
 
 use crate::cluster::{StoreFixture, account, container, object, read, test_data, wait_for};
-use cairn_client::{Error, Precondition, Versioning};
+use cairn_client::{Error, Versioning, types::Precondition};
 use std::time::Duration;
 
 #[tokio::test]

@@ -2,8 +2,8 @@
 
 use crate::cluster::{StoreFixture, account, container, object, revisions, stones};
 use cairn_client::{
-    Checksum, ChecksumAlgorithm, Description, DescriptionChanges, Ending, Error, Header, Notes,
-    Properties,
+    Checksum, ChecksumAlgorithm, Description, DescriptionChanges, Error, Header, Properties,
+    requests::Ending, types::Notes,
 };
 
 fn pair(key: &str, value: &str) -> Properties {

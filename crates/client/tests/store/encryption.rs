@@ -7,7 +7,9 @@ use crate::{
     uploads::UploadFixture,
 };
 use bytes::Bytes;
-use cairn_client::{CreateUpload, Error, InContainer, Part, Protection, Role, Source};
+use cairn_client::{
+    Error, InContainer, Part, Source, admin::Role, requests::CreateUpload, types::Protection,
+};
 use cipher::{HEADER_BYTES, SEGMENT_BYTES as SEGMENT};
 use futures::{StreamExt, TryStreamExt, stream};
 use md5::{Digest, Md5};

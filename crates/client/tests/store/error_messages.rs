@@ -2,7 +2,9 @@
 
 use crate::cluster::{StoreFixture, account, container, object, stones, test_data};
 use cairn_client::{
-    BoxIo, Client, ClientBuilder, Connect, Error, ErrorKind, Role, TcpConnector, UserKey, Which,
+    Client, ClientBuilder, Error, ErrorKind, UserKey, Which,
+    admin::Role,
+    types::{BoxIo, Connect, TcpConnector},
 };
 use futures::future::{BoxFuture, ready};
 use std::{

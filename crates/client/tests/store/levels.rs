@@ -1,7 +1,7 @@
 //! A cluster below the feature level that a call needs.
 
 use crate::cluster::{StoreFixture, account, container, object, revisions, stones};
-use cairn_client::{Condition, DocumentKind, Error, Versioning};
+use cairn_client::{Condition, Error, Versioning, types::DocumentKind};
 
 #[tokio::test]
 async fn level_1_accepts_old_calls_and_rejects_new_ones_immediately() {

@@ -1,7 +1,10 @@
 //! Links: independent objects that share their source's data on disk.
 
 use crate::cluster::{StoreFixture, account, container, object, read, test_data, wait_for};
-use cairn_client::{ContentId, Error, Precondition, Properties, Version, Versioning};
+use cairn_client::{
+    Error, Properties, Version, Versioning,
+    types::{ContentId, Precondition},
+};
 
 #[tokio::test]
 async fn a_link_outlives_its_source() {
@@ -35,7 +38,8 @@ async fn a_link_outlives_its_source() {
                 client.locate_object(&other, &boulders, &name).await.unwrap(),
             );
             for (old, new) in old.chunks.iter().zip(&new.chunks) {
-                let volume = |c: &cairn_client::LocatedChunk| c.volume.as_ref().map(|v| v.id);
+                let volume =
+                    |c: &cairn_client::admin::LocatedChunk| c.volume.as_ref().map(|v| v.id);
                 assert_eq!(volume(old), volume(new));
                 assert_ne!(old.name, new.name);
             }

@@ -2,7 +2,10 @@
 
 use crate::cluster::{StoreFixture, account, container, object, test_data};
 use cairn_client::{
-    ChunkState, Error, LocatedChunk, ObjectName, Source, Timings, TrustLevel, Versioning,
+    Error, ObjectName, Source, Versioning,
+    admin::{ChunkState, LocatedChunk},
+    requests::TrustLevel,
+    types::Timings,
 };
 use md5::{Digest, Md5};
 

@@ -1,7 +1,7 @@
 //! Packs: verification, repair, lost volumes, and unrecoverable packs.
 
 use crate::cluster::{StoreFixture, object, stones, test_data, within};
-use cairn_client::{InContainer, LocatedChunk};
+use cairn_client::{InContainer, admin::LocatedChunk};
 use proto::v1::{self, metadata_client::MetadataClient, pack_chunk::State};
 use std::time::Duration;
 

@@ -8,7 +8,11 @@ use crate::cluster::{
     StoreFixture, manual_packer, object, policy, stones, test_data, wait_for, within,
 };
 use bytes::Bytes;
-use cairn_client::{BlobId, Client, Located, Role};
+use cairn_client::{
+    Client,
+    admin::{Located, Role},
+    types::BlobId,
+};
 use model::SmallPlace;
 use std::time::Duration;
 

@@ -4,7 +4,7 @@ use crate::{
     cluster::{StoreFixture, container, object, read, stones, tomorrow, wait_for, within},
     uploads::UploadFixture,
 };
-use cairn_client::{Condition, Error, LocatedChunk, TrustLevel, UploadsQuery};
+use cairn_client::{Condition, Error, UploadsQuery, admin::LocatedChunk, requests::TrustLevel};
 use futures::TryStreamExt;
 use std::time::Duration;
 

@@ -8,7 +8,7 @@ mod policies;
 mod replication;
 
 use crate::cluster::{StoreFixture, account, container};
-use cairn_client::{Error, Properties, Role, UserKey, UserName};
+use cairn_client::{Error, Properties, UserKey, UserName, admin::Role};
 
 #[track_caller]
 fn assert_denied<T: std::fmt::Debug>(outcome: Result<T, Error>) {

@@ -7,7 +7,8 @@ use crate::{
     uploads::UploadFixture,
 };
 use cairn_client::{
-    Condition, ContainerLock, Error, ErrorKind, Lock, PolicyName, Role, Source, Versioning, Which,
+    Condition, ContainerLock, Error, ErrorKind, Lock, PolicyName, Source, Versioning, Which,
+    admin::Role,
 };
 use futures::{StreamExt, stream};
 use model::{Failures, Goal};

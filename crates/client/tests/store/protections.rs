@@ -5,7 +5,8 @@ use crate::{
     uploads::UploadFixture,
 };
 use cairn_client::{
-    Encryption, Error, Grant, Grantee, KeyHolder, Object, Permission, Protection, Sealed,
+    Error, Object,
+    types::{Encryption, Grant, Grantee, KeyHolder, Permission, Protection, Sealed},
 };
 
 fn protection_of(Object { entry, grants, encryption, .. }: Object) -> Protection {

@@ -1,7 +1,7 @@
 //! Quotas in properties, under concurrent writes.
 
 use crate::cluster::{StoreFixture, account, container, object, test_data};
-use cairn_client::{Client, ContainerName, Error, Role};
+use cairn_client::{Client, ContainerName, Error, admin::Role};
 use futures::future::join_all;
 
 /// Stores 16 objects of `size` bytes concurrently, spread over the containers. Returns the objects that fit the quota.

@@ -10,7 +10,7 @@ use crate::{
     uploads::UploadFixture,
 };
 use bytes::Bytes;
-use cairn_client::{InContainer, PolicyChange};
+use cairn_client::{InContainer, requests::PolicyChange};
 use futures::future::join_all;
 use model::{Extent, Failures, Goal, Worker, WorkerChange};
 use proto::v1::{self, upkeep_client::UpkeepClient};

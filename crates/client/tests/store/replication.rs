@@ -5,8 +5,9 @@ use crate::cluster::{
 };
 use bytes::Bytes;
 use cairn_client::{
-    Client, Error, ErrorKind, InContainer, KeyId, ReplicaSession, Role, SyncData, SyncObject,
-    Worker, WorkerChange, WrappingKey,
+    Client, Error, ErrorKind, InContainer, KeyId, ReplicaSession, SyncData, SyncObject,
+    WrappingKey,
+    admin::{Role, Worker, WorkerChange},
 };
 use futures::TryStreamExt;
 use model::{

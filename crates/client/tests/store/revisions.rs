@@ -2,7 +2,8 @@
 
 use crate::cluster::{StoreFixture, account, container, object, revisions, stones, tomorrow};
 use cairn_client::{
-    Condition, Error, ErrorKind, Precondition, Rules, VersionId, Versioning, Which,
+    Condition, Error, ErrorKind, Versioning, Which,
+    types::{Precondition, Rules, VersionId},
 };
 
 #[tokio::test]

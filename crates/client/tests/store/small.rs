@@ -7,7 +7,7 @@ mod writes;
 
 use crate::cluster::object;
 use bytes::Bytes;
-use cairn_client::{InContainer, SmallPlace};
+use cairn_client::{InContainer, admin::SmallPlace};
 
 async fn read(container: &InContainer, name: &str) -> Bytes {
     container.get_object(&object(name)).await.unwrap().bytes().await.unwrap()

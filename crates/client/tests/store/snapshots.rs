@@ -4,8 +4,8 @@ use crate::cluster::{
     StoreFixture, account, container, object, read, revisions, test_data, tomorrow, wait_for,
 };
 use cairn_client::{
-    AccountName, Client, ContainerName, DescriptionChanges, Error, Object, ObjectEntry, Rules,
-    Versioning,
+    AccountName, Client, ContainerName, DescriptionChanges, Error, Object, ObjectEntry, Versioning,
+    types::Rules,
 };
 use std::time::{Duration, Instant};
 

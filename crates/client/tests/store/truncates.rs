@@ -1,7 +1,7 @@
 //! Truncating objects, and discarding their data.
 
 use crate::cluster::{StoreFixture, account, container, object, read, test_data, wait_for};
-use cairn_client::{Error, TrustLevel, Versioning};
+use cairn_client::{Error, Versioning, requests::TrustLevel};
 
 const METACHUNK: u64 = 256 * 1024;
 

@@ -3,9 +3,10 @@
 use crate::cluster::{StoreFixture, account, container, object, read, stones, test_data, wait_for};
 use bytes::Bytes;
 use cairn_client::{
-    AccountName, Checksum, ChecksumAlgorithm, Client, CompleteUpload, Condition, ContainerName,
-    CreateUpload, Description, Ending, Error, ListedName, Part, PartsPage, PutPart, Source, Upload,
-    UploadsQuery,
+    AccountName, Checksum, ChecksumAlgorithm, Client, Condition, ContainerName, Description, Error,
+    ListedName, Part, Source, Upload, UploadsQuery,
+    requests::{CompleteUpload, CreateUpload, Ending, PutPart},
+    types::PartsPage,
 };
 use futures::{StreamExt, TryStreamExt, stream};
 use md5::{Digest, Md5};

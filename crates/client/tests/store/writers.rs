@@ -2,7 +2,7 @@
 
 use crate::cluster::{StoreFixture, object, stones, test_data, wait_for, within};
 use bytes::Bytes;
-use cairn_client::{Condition, Error, InContainer, PutObject, Role};
+use cairn_client::{Condition, Error, InContainer, PutObject, admin::Role};
 use futures::FutureExt;
 use std::io::ErrorKind;
 use tokio::io::AsyncWriteExt;

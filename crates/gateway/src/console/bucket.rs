@@ -18,7 +18,9 @@ use crate::{
     },
 };
 use audit::{Event, Outcome};
-use client::{Container, ErrorKind, Object, ObjectName, SYSTEM_ACCOUNT, Tags, Versioning, Which};
+use client::{
+    Container, ErrorKind, Object, ObjectName, Tags, Versioning, Which, admin::SYSTEM_ACCOUNT,
+};
 use http::HeaderMap;
 use model::{Action, ContainerRole, Right, action::Verb};
 use s3::{

@@ -2,7 +2,7 @@
 //! single sign-on.
 
 use crate::objects::{error::Error, gateway::Gateway, shared::access_key::CachedAccessKey};
-use client::{Role, UserName};
+use client::{UserName, admin::Role};
 use model::{IdentityKind, IdentityName, Session};
 use s3::access::S3Caller;
 

@@ -1,7 +1,7 @@
 //! A cached cluster report (`Survey`) shared by all operators, so that open pages put little load on the cluster.
 
 use crate::console::failure::{ConsoleError, Result};
-use client::{Client, Survey};
+use client::{Client, admin::Survey};
 use diagnosis::{Headline, SafetyReport};
 use model::ReplicationStatus;
 use std::{cmp::Reverse, sync::Arc, time::Duration};

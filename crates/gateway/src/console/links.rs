@@ -2,7 +2,7 @@
 //! because in a path browsers would normalize `a/../b` to `b`.
 
 use crate::http::query::Query;
-use client::{AccountName, ContainerName, VolumeId};
+use client::{AccountName, ContainerName, admin::VolumeId};
 use s3::query::escape;
 
 /// The field in which a form sends the URL of its page.

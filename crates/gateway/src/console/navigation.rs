@@ -1,6 +1,6 @@
 //! The tabs of the navigation bar, and the pages under the tab Health.
 
-use client::Role;
+use client::admin::Role;
 
 /// The sections in the navigation bar.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -11,7 +11,7 @@ use crate::{
     http::headers,
 };
 use askama::Template;
-use client::{Role, UserName};
+use client::{UserName, admin::Role};
 use diagnosis::Headline;
 use http::{Response, StatusCode};
 use transport::{Body, full_body};

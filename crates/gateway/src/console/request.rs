@@ -14,7 +14,7 @@ use crate::{
     },
 };
 use audit::{Event, Outcome};
-use client::{AccountName, Client, Cluster, ContainerName, ErrorKind, ObjectName};
+use client::{AccountName, Client, ContainerName, ErrorKind, ObjectName, admin::Cluster};
 use http::{HeaderMap, Uri};
 use model::{Action, ClusterFeatures, DEFAULT_ACCOUNT, Right};
 use s3::{

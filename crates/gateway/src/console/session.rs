@@ -12,7 +12,7 @@ use crate::{
     http::headers,
 };
 use audit::Event;
-use client::{Role, User};
+use client::admin::{Role, User};
 use http::{Response, header};
 use model::{Protocol, Session, iam::ConsoleLogin};
 use std::{net::IpAddr, time::Duration};

@@ -6,7 +6,9 @@ use crate::console::{
     markup::{Markup, name},
 };
 use askama::Template;
-use client::{Administrative, Finding, Liveness, Survey, Verdict, Volume, VolumeId, Warning};
+use client::admin::{
+    Administrative, Finding, Liveness, Survey, Verdict, Volume, VolumeId, Warning,
+};
 use diagnosis::{Objection, SafetyReport};
 use std::collections::{BTreeMap, BTreeSet};
 

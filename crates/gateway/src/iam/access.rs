@@ -4,7 +4,7 @@ use crate::{
     objects::{cluster_access::ClusterAccess, gateway::Gateway},
     s3::error::{Result, S3Error},
 };
-use client::{AccountName, Client, ErrorKind, Role};
+use client::{AccountName, Client, ErrorKind, admin::Role};
 use model::{Action, Identity, IdentityKind, IdentityName, iam::BUILT_IN_POLICIES};
 use s3::{
     Code,

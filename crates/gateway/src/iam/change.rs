@@ -4,7 +4,7 @@ use crate::{
     iam::access::{IamAccess, denied, store_error},
     s3::error::{Result, S3Error},
 };
-use client::Role;
+use client::admin::Role;
 use model::{Action, Identity, IdentityKind, IdentityName, action::IdentityVerb};
 use s3::{
     Code,

@@ -7,7 +7,7 @@ use crate::{
     },
     s3::error::Result,
 };
-use client::{AccessKeyId, Role, SecretKey, UserKey, UserName};
+use client::{AccessKeyId, SecretKey, UserKey, UserName, admin::Role};
 use model::{Action, Identity};
 use s3::{
     Code,

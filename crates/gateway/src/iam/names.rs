@@ -6,7 +6,7 @@ use crate::{
     iam::access::{IamAccess, store_error},
     s3::error::Result,
 };
-use client::NamePage;
+use client::admin::NamePage;
 use model::{Identity, IdentityKind, IdentityName, iam::BUILT_IN_POLICIES};
 use s3::iam::name_order;
 

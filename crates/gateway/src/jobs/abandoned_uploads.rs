@@ -8,7 +8,8 @@ use crate::objects::{
 use audit::{Event, Outcome};
 use boxed::boxed;
 use client::{
-    AccountName, Client, ContainerName, Error, ListedName, SYSTEM_ACCOUNT, Upload, UploadsQuery,
+    AccountName, Client, ContainerName, Error, ListedName, Upload, UploadsQuery,
+    admin::SYSTEM_ACCOUNT,
 };
 use futures::TryStreamExt;
 use model::{Action, clock::ClockSteps};

@@ -9,7 +9,10 @@ use crate::{
     },
     objects::{cluster_access::ClusterAccess, gateway::Gateway},
 };
-use client::{Error, Job, JobKind};
+use client::{
+    Error,
+    admin::{Job, JobKind},
+};
 use futures::FutureExt;
 use std::{
     sync::{

@@ -14,7 +14,11 @@ use crate::{
     },
     objects::{bucket_lookup::S3Bucket, gateway::Gateway},
 };
-use client::{ContainerId, DocumentKind, Event, JobCounts};
+use client::{
+    Event,
+    admin::JobCounts,
+    types::{ContainerId, DocumentKind},
+};
 use futures::future::join_all;
 use model::{EventId, EventPage};
 use parking_lot::Mutex;

@@ -9,7 +9,7 @@ use crate::{
     },
     objects::gateway::Gateway,
 };
-use client::{Container, Event, JobCounts};
+use client::{Container, Event, admin::JobCounts};
 use model::{EventId, EventPage};
 use s3::notification::{NotificationConfig, NotificationRule};
 use std::{

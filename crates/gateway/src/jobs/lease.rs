@@ -4,7 +4,10 @@ use crate::{
     env::GatewayEnv,
     objects::{bucket_lookup::S3Bucket, cluster_access::ClusterAccess, gateway::Gateway},
 };
-use client::{Client, Error, Job, JobCounts, JobId, JobStep};
+use client::{
+    Client, Error, JobStep,
+    admin::{Job, JobCounts, JobId},
+};
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
 use transport::BoxError;

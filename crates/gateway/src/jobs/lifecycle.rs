@@ -20,8 +20,8 @@ use crate::{
 };
 use audit::{Event, Outcome};
 use client::{
-    AuthoredEntry, Cause, Error, ErrorKind, Job, ListedName, ObjectName, PolicyName, Upload,
-    UploadId, UploadsQuery, Via, Which,
+    Cause, Error, ErrorKind, ListedName, ObjectName, PolicyName, Upload, UploadId, UploadsQuery,
+    Via, Which, admin::Job, types::AuthoredEntry,
 };
 use model::{Action, ClusterMap, Liveness, Policy, clock::ClockSteps};
 use s3::{

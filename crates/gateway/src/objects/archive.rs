@@ -20,7 +20,7 @@ use crate::{
 };
 use client::{
     Client, Container, ContainerName, Error as ClientError, ErrorKind, ListedName, ObjectEntry,
-    ObjectName, UserName, Version, VersionId, Which,
+    ObjectName, UserName, Version, Which, types::VersionId,
 };
 
 /// The effect of a DELETE.

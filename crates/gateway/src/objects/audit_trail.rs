@@ -9,7 +9,7 @@ use crate::objects::{
 };
 use audit::{Event, Kind, Outcome, without_secret};
 use client::{
-    AccessKeyId, AccountName, ContainerName, ObjectName, Removal, UserName, VersionId, Which,
+    AccessKeyId, AccountName, ContainerName, ObjectName, Removal, UserName, Which, types::VersionId,
 };
 use http::StatusCode;
 use model::Action;

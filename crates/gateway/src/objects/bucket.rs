@@ -4,7 +4,7 @@ use crate::objects::{
     archive::VersionArchive, cluster_access::ClusterAccess, error::Error,
     shared::level::query_level,
 };
-use client::{AccountName, Container, ContainerName, DocumentKind, SYSTEM_ACCOUNT};
+use client::{AccountName, Container, ContainerName, admin::SYSTEM_ACCOUNT, types::DocumentKind};
 use model::{ClusterMap, Goals, IdentityKind, IdentityName};
 use s3::{
     Code,

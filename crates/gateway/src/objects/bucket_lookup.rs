@@ -6,7 +6,9 @@ use crate::objects::{
     gateway::Gateway,
     shared::caches::{ParsedConfigs, tag},
 };
-use client::{AccountName, Container, ContainerName, DocumentKind, ObjectName, PolicyName, Which};
+use client::{
+    AccountName, Container, ContainerName, ObjectName, PolicyName, Which, types::DocumentKind,
+};
 use futures::future::try_join_all;
 use model::{ContainerRole, ReplicationState};
 use s3::{replication::ReplicationConfig, settings::BucketSettings};

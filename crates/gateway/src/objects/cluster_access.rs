@@ -7,7 +7,7 @@ use crate::objects::{
     reader::{ObjectLookup, ResolvingReader},
     rights::{CallerPrivileges, CallerRights, ClusterEnforcedRights, NoTargetRights},
 };
-use client::{Client, Role, Rules};
+use client::{Client, admin::Role, types::Rules};
 use s3::{access::AccessRequest, settings::BucketSettings};
 use std::sync::Arc;
 

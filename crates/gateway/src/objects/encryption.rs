@@ -7,7 +7,10 @@ use crate::{
     env::GatewayEnv,
     objects::{error::Error, gateway::Gateway, kms::KeyUse, shared::level::NotReadyError},
 };
-use client::{Container, DataKey, Encryption, KeyHolder, KeyId, ObjectName, WrappingKey};
+use client::{
+    Container, KeyId, ObjectName, WrappingKey,
+    types::{DataKey, Encryption, KeyHolder},
+};
 use model::iam::AccountNumber;
 use sha2::{Digest, Sha256};
 

@@ -1,7 +1,7 @@
 //! Errors of object operations. Each protocol maps them to its own responses.
 
 use crate::objects::address::FullObjectName;
-use client::{AccountName, ContainerName, ErrorKind, VersionId};
+use client::{AccountName, ContainerName, ErrorKind, types::VersionId};
 use std::sync::Arc;
 
 /// Why an operation on an object failed.

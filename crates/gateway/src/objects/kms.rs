@@ -9,8 +9,9 @@ use crate::objects::{
 };
 use audit::{Event, Outcome};
 use client::{
-    AccountName, ContainerName, ErrorKind, KeyId, KmsKey, KmsKeyRef, ObjectName, Subject,
-    WrappingKey,
+    AccountName, ContainerName, ErrorKind, KeyId, ObjectName, WrappingKey,
+    admin::KmsKey,
+    types::{KmsKeyRef, Subject},
 };
 use model::{AccountNumber, Action, Protocol};
 use s3::access::{ServiceRequest, decide_service, explain_service};

@@ -9,8 +9,9 @@ use crate::objects::{
     shared::{access_key::CachedAccessKey, caches::CACHE_TTL},
 };
 use client::{
-    AccessKeyId, Account, AccountName, ClusterMap, Container, ContainerName, Error as ClientError,
-    User, UserKey, UserName,
+    AccessKeyId, Account, AccountName, Container, ContainerName, Error as ClientError, UserKey,
+    UserName,
+    admin::{ClusterMap, User},
 };
 use model::{ContainerRole, IdentityName, Protocol};
 use s3::storage_class::StorageClasses;

@@ -2,7 +2,7 @@
 
 use crate::objects::error::Error;
 use bytes::Bytes;
-use client::{ByteRange, DataKey, OpenObject};
+use client::{ByteRange, OpenObject, types::DataKey};
 use futures::{StreamExt, TryStreamExt, stream::BoxStream};
 use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};

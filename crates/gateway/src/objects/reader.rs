@@ -19,7 +19,8 @@ use crate::{
     },
 };
 use client::{
-    AccountName, Client, ContainerName, Object, ObjectEntry, OpenObject, Rules, VersionId, Which,
+    AccountName, Client, ContainerName, Object, ObjectEntry, OpenObject, Which,
+    types::{Rules, VersionId},
 };
 use std::sync::Arc;
 

@@ -4,7 +4,7 @@ use crate::{
     config::RemoteConfig,
     objects::{error::Error, gateway::Gateway, shared::access_key::SiteKey},
 };
-use client::{AccountName, ContainerId, ContainerName, Role};
+use client::{AccountName, ContainerName, admin::Role, types::ContainerId};
 use model::{
     AccountNumber, Identity, IdentityName, Principal,
     sites::{Remote, account_remote, site_user},

@@ -12,8 +12,8 @@ use crate::objects::{
 };
 use bytes::Bytes;
 use client::{
-    AccountName, Client, ContainerName, ErrorKind, Notes, Object, ObjectEntry, ObjectName,
-    Properties, Version,
+    AccountName, Client, ContainerName, ErrorKind, Object, ObjectEntry, ObjectName, Properties,
+    Version, types::Notes,
 };
 use futures::{
     StreamExt, TryStreamExt,

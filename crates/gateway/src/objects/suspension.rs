@@ -1,7 +1,7 @@
 //! Keeps strangers from a suspended account. Its own users and roles are rejected when they authenticate.
 
 use crate::objects::{error::Error, gateway::Gateway};
-use client::{AccountName, Suspension};
+use client::{AccountName, admin::Suspension};
 
 impl Gateway {
     /// Rejects a request of an anonymous caller or of another account, if `account` is suspended. Operators, resellers

@@ -2,8 +2,8 @@
 
 use crate::objects::{address::FullObjectName, error::Error, gateway::Gateway, kms::KeyUse};
 use client::{
-    AccountName, Container, ContainerName, DataKey, Encryption, KeyHolder, KeyId, ObjectName,
-    WrappingKey,
+    AccountName, Container, ContainerName, KeyId, ObjectName, WrappingKey,
+    types::{DataKey, Encryption, KeyHolder},
 };
 use replication::{Cipher, Entry, TransferKey};
 

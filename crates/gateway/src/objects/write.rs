@@ -15,8 +15,10 @@ use crate::objects::{
     write_context::{ChangeContext, requested},
 };
 use client::{
-    Condition, Container, Description, Error as ClientError, Frozen, Linked, Lock, ObjectEntry,
-    PolicyName, Protection, Source, Stored,
+    Condition, Container, Description, Error as ClientError, Lock, ObjectEntry, PolicyName, Source,
+    Stored,
+    requests::Linked,
+    types::{Frozen, Protection},
 };
 
 /// An object to be stored according to its container's settings.

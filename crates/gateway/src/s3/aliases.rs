@@ -13,7 +13,7 @@ use crate::{
         response,
     },
 };
-use client::{ObjectName, Replication, Version, VersionId, Which};
+use client::{ObjectName, Version, Which, admin::Replication, types::VersionId};
 use model::Action;
 use s3::{operation::Operation, version};
 

@@ -5,7 +5,7 @@ use crate::{
     objects::{audit_trail::outcome_of, error, shared::level::NotReadyError},
 };
 use audit::Outcome;
-use client::{Error, ErrorKind, Subject};
+use client::{Error, ErrorKind, types::Subject};
 use http::{HeaderMap, Response};
 use s3::{
     Code,

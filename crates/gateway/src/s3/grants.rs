@@ -1,7 +1,10 @@
 //! The owner and the ACL that a request sets.
 
 use crate::s3::{bucket_lookup::S3Bucket, call::S3Call, error::Result};
-use client::{AccountName, Grant, Grantee, Protection};
+use client::{
+    AccountName,
+    types::{Grant, Grantee, Protection},
+};
 use s3::{
     Code,
     access::{acl, follows_minio},

@@ -5,7 +5,10 @@ use crate::{
     objects::gateway::Gateway,
     s3::error::{Result, S3Result},
 };
-use client::{Administrative, Availability, ClusterMap, Liveness, Volume};
+use client::{
+    Availability,
+    admin::{Administrative, ClusterMap, Liveness, Volume},
+};
 use http::Response;
 use s3::{Code, route::HealthProbe};
 

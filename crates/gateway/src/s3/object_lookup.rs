@@ -15,7 +15,7 @@ use crate::{
         target_rights::TargetRights,
     },
 };
-use client::{Object, ObjectEntry, ObjectName, VersionId, Which};
+use client::{Object, ObjectEntry, ObjectName, Which, types::VersionId};
 use model::Action;
 use s3::{Code, access::AccessRequest, time, version};
 use std::sync::Arc;

@@ -3,7 +3,7 @@
 pub use crate::objects::attributes::s3_headers::etag;
 
 use crate::{http::headers, s3::error::S3Error};
-use client::VersionId;
+use client::types::VersionId;
 use http::{HeaderMap, HeaderValue, Response, StatusCode, header};
 use transport::{Body, full_body};
 

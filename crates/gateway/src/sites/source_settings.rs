@@ -1,7 +1,10 @@
 //! A bucket's settings as its source sends them.
 
 use crate::objects::cluster_access::ClusterAccess;
-use client::{Container, DocumentKind, Error, Frozen};
+use client::{
+    Container, Error,
+    types::{DocumentKind, Frozen},
+};
 use model::sites::{ContainerSettings, SourceSettings, StatementId};
 use s3::settings::{
     BucketSettings,

@@ -2,8 +2,9 @@
 
 use crate::objects::gateway::Gateway;
 use client::{
-    AccountName, Client, ContainerName, Encryption, Error, ErrorKind, KeyHolder, KeyId, ObjectName,
-    OpenObject, Replication, Source, Subject,
+    AccountName, Client, ContainerName, Error, ErrorKind, KeyId, ObjectName, OpenObject, Source,
+    admin::Replication,
+    types::{Encryption, KeyHolder, Subject},
 };
 use futures::{StreamExt, TryStreamExt, stream};
 use model::{Hash, ObjectEntry, VersionPosition};

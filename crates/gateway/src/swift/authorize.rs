@@ -23,7 +23,7 @@ use crate::{
     },
 };
 use audit::{Event, Outcome};
-use client::{AccountName, Container, ContainerName, Object, SYSTEM_ACCOUNT, Which};
+use client::{AccountName, Container, ContainerName, Object, Which, admin::SYSTEM_ACCOUNT};
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use model::{
     Action,

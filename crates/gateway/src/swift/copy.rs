@@ -32,7 +32,7 @@ use crate::{
     },
 };
 use bytes::Bytes;
-use client::{Container, Description, Notes, Source};
+use client::{Container, Description, Source, types::Notes};
 use http::{Method, StatusCode};
 use http_body_util::BodyExt;
 use model::Action;

@@ -20,7 +20,7 @@ pub async fn handle(gateway: &Gateway) -> SwiftResult {
     let classes = gateway.storage_classes().await?;
     let (map, goals) = (&classes.map, &classes.goals);
     // The policies that a goal replaces are aliases of the goal's policy.
-    let policy = |client::Policy { name, .. }: &client::Policy| {
+    let policy = |client::admin::Policy { name, .. }: &client::admin::Policy| {
         let replaced = goals.covering(name).into_iter().flat_map(|goal| &goal.replaces);
         let aliases = Vec::from_iter([name].into_iter().chain(replaced).map(|name| name.as_str()));
         let mut entry = json!({ "name": name.as_str(), "aliases": aliases.join(", ") });
@@ -29,7 +29,7 @@ pub async fn handle(gateway: &Gateway) -> SwiftResult {
         }
         entry
     };
-    let volumes = |policy: &client::Policy| {
+    let volumes = |policy: &client::admin::Policy| {
         map.pool_of(&policy.name).iter().filter(|volume| volume.exists()).count()
     };
     let usable = map.policies.iter().filter(|policy| {

@@ -15,7 +15,7 @@ use crate::{
         versions::{format_id, was_configured},
     },
 };
-use client::{Container, ContainerEntry, ObjectEntry, VersionId};
+use client::{Container, ContainerEntry, ObjectEntry, types::VersionId};
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use serde_json::{Map, Value, json};
 use std::fmt::Write;

@@ -30,7 +30,10 @@ use crate::{
         },
     },
 };
-use client::{Condition, Error, Revision, VersionId, Which};
+use client::{
+    Condition, Error, Which,
+    types::{Revision, VersionId},
+};
 use http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use model::Action;
 

@@ -8,7 +8,7 @@ use crate::{
     },
     swift::{call::SwiftCall, error::SwiftResult, response::empty, versions},
 };
-use client::{Container, VersionId};
+use client::{Container, types::VersionId};
 use http::{Response, StatusCode};
 use transport::Body;
 

@@ -9,7 +9,7 @@ use crate::{
     },
     swift::{call::SwiftCall, error::SwiftError},
 };
-use client::{Container, Version, VersionId, Versioning, Which};
+use client::{Container, Version, Versioning, Which, types::VersionId};
 use http::HeaderMap;
 
 /// The header that enables versioning. The internal property of this name records that a Swift client sent it; only the

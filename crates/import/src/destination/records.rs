@@ -6,7 +6,7 @@ use crate::{
     rights::bucket::SWIFT_READ_ACL,
     witness::{Checksum, Unlisted},
 };
-use client::Replication;
+use client::admin::Replication;
 use futures::TryStreamExt;
 use model::{ContainerName, DocumentKind, Error, ErrorKind, ObjectEntry, Peer, VersionPosition};
 use std::{collections::BTreeSet, fmt};

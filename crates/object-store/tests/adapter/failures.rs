@@ -1,7 +1,10 @@
 //! Lost volumes, wrong credentials, missing buckets and unreachable chunk servers.
 
 use crate::server::{ACCOUNT, Server, large_data};
-use cairn_client::{BoxIo, Client, Connect, TcpConnector, UserKey};
+use cairn_client::{
+    Client, UserKey,
+    types::{BoxIo, Connect, TcpConnector},
+};
 use cairn_object_store::CairnStore;
 use futures::{
     TryStreamExt,

@@ -6,7 +6,7 @@ use super::{
 };
 use bytes::Bytes;
 use cipher::{DataKey, Decryptor, InvalidCiphertext, KeyId, StreamId, StreamRange, WrappingKey};
-use client::{Client, Error, SealingKey, Source};
+use client::{Client, Error, Source, admin::SealingKey};
 use futures::{
     StreamExt, TryStreamExt,
     stream::{self, BoxStream},

@@ -7,7 +7,10 @@ use super::{
 };
 use crate::{buckets::signer::SECRET, machine::EPOCH_SECONDS, random::Rng, workload::user_key};
 use bytes::Bytes;
-use client::{Client, Error, Role, SetId, SetOrder, UserName, Version, VolumeId};
+use client::{
+    Client, Error, UserName, Version,
+    admin::{Role, SetId, SetOrder, VolumeId},
+};
 use futures::TryStreamExt;
 use model::{BACKUPS_CONTAINER, Method, PartitionId, Policy, SYSTEM_ACCOUNT};
 use parking_lot::Mutex;

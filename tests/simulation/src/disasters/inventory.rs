@@ -2,7 +2,7 @@
 
 use super::record::{BucketPath, ObjectPath, Record, Resource, Write};
 use bytes::Bytes;
-use client::{Client, DocumentKind, Error, ListedName, ObjectEntry, UploadsQuery, Version};
+use client::{Client, Error, ListedName, ObjectEntry, UploadsQuery, Version, types::DocumentKind};
 use futures::{
     TryStreamExt,
     future::{join_all, try_join_all},

@@ -12,7 +12,9 @@ use super::{
     writer::unique_data,
 };
 use crate::{machine::ClusterContext, random::Rng};
-use client::{AccountName, Client, ContainerName, Error, ObjectName, UploadId, Version, VolumeId};
+use client::{
+    AccountName, Client, ContainerName, Error, ObjectName, UploadId, Version, admin::VolumeId,
+};
 use recovery::{
     drop_lost, put_back,
     salvage::{self, Reason},

@@ -4,7 +4,7 @@
 //! matches a count from the disks. Each chunk file is referenced or belongs to an aborted blob, and the trash is empty.
 
 use crate::{invariant::convergence::partitions, machine::Machine, observer::Observer};
-use client::{Survey, Verdict, Worker};
+use client::admin::{Survey, Verdict, Worker};
 use kvstore::Store;
 use model::{Administrative, Liveness};
 

@@ -7,7 +7,7 @@ use crate::invariant::{
     redundancy,
 };
 use chunk::files::VolumePaths;
-use client::Health;
+use client::admin::Health;
 use kvstore::Read;
 use model::Extent;
 use std::{collections::BTreeSet, path::Path};

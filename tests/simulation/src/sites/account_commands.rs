@@ -17,7 +17,7 @@ use crate::{
     workload::{ACCOUNT, ClientBugs, user_key},
 };
 use bytes::Bytes;
-use client::{InContainer, Role};
+use client::{InContainer, admin::Role};
 use futures::TryStreamExt;
 use gateway::orders::{Accept, Failover};
 use http::Method;

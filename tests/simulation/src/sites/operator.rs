@@ -18,7 +18,10 @@ use crate::{
     versions::swift::format_id,
     workload::{ACCOUNT, ClientRole, OWNER, connect, user_key},
 };
-use client::{Replication, Role, SyncData};
+use client::{
+    SyncData,
+    admin::{Replication, Role},
+};
 use futures::{
     TryStreamExt,
     future::{join_all, try_join, try_join_all},

@@ -7,8 +7,8 @@ use super::{
 use crate::{machine::HORIZON_SECONDS, workload::ACCOUNT};
 use client::{
     AccountName, Client, Condition, ContainerLock, ContainerName, DefaultRetention, Error,
-    ErrorKind, ListedName, ObjectEntry, ObjectName, Period, Precondition, Rules, Source, Version,
-    VersionId,
+    ErrorKind, ListedName, ObjectEntry, ObjectName, Period, Source, Version,
+    types::{Precondition, Rules, VersionId},
 };
 
 /// Sends a request.

@@ -1,7 +1,7 @@
 //! Health queries, and the objects and readers of the health scenario.
 
 use super::{OBJECTS, WorkloadClient, objects, operator::retry_until_ok, parse, with_timeout};
-use client::{Error, TrustLevel, WorkerChange};
+use client::{Error, admin::WorkerChange, requests::TrustLevel};
 use futures::future::join_all;
 use std::{ops::Range, time::Duration};
 use tokio::time::sleep;
@@ -69,7 +69,7 @@ impl WorkloadClient {
         let pause_seconds = Some(if paused { 3600 } else { 0 });
         let (cluster, change) =
             (self.client.cluster(), WorkerChange { pause_seconds, ..Default::default() });
-        retry_until_ok(|| cluster.set_worker(client::Worker::Repair, change)).await;
+        retry_until_ok(|| cluster.set_worker(client::admin::Worker::Repair, change)).await;
         Ok(())
     }
 }

@@ -5,7 +5,10 @@ use super::{
     operator::{PAUSE, retry_until_ok},
 };
 use crate::{invariant::Invariant, machine::ClusterContext, network::address};
-use client::{Error, MembersReport, VolumeId};
+use client::{
+    Error,
+    admin::{MembersReport, VolumeId},
+};
 use futures::TryStreamExt;
 use std::{collections::BTreeSet, time::Duration};
 use tokio::time::{Instant, sleep};

@@ -7,7 +7,8 @@ use crate::{
     versions,
 };
 use client::{
-    Error, Finding, ListedName, PolicyName, Repaired, Role, Survey, Versioning, VolumeId,
+    Error, ListedName, PolicyName, Versioning,
+    admin::{Finding, Repaired, Role, Survey, VolumeId},
 };
 use futures::future::{join_all, try_join_all};
 use model::level;
@@ -118,12 +119,14 @@ impl WorkloadClient {
     pub async fn shorten_periods(&self) -> Result<(), Error> {
         let cluster = self.client.cluster();
         for (worker, seconds) in [
-            (client::Worker::Comparison, 3),
-            (client::Worker::Scrub, 5),
-            (client::Worker::Removal, 20),
+            (client::admin::Worker::Comparison, 3),
+            (client::admin::Worker::Scrub, 5),
+            (client::admin::Worker::Removal, 20),
         ] {
-            let change =
-                client::WorkerChange { period_seconds: Some(Some(seconds)), ..Default::default() };
+            let change = client::admin::WorkerChange {
+                period_seconds: Some(Some(seconds)),
+                ..Default::default()
+            };
             retry_until_ok(|| cluster.set_worker(worker, change)).await;
         }
         Ok(())

@@ -5,7 +5,7 @@ use crate::{
     contents::{ContentId, Observation},
     history::{Action, Outcome},
 };
-use client::{ByteRange, DamageKind, Error, ListedName, ObjectEntry, Version};
+use client::{ByteRange, Error, ListedName, ObjectEntry, Version, types::DamageKind};
 
 /// The outcome that an object's metadata implies.
 fn outcome_of_entry(entry: &ObjectEntry) -> Outcome {

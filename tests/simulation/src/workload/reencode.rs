@@ -11,7 +11,10 @@ use crate::{
     invariant::{Invariant, goal_met},
     stage::Stage,
 };
-use client::{Error, ErrorKind, GoalRequest, PolicyName, Version, Worker, WorkerChange};
+use client::{
+    Error, ErrorKind, PolicyName, Version,
+    admin::{GoalRequest, Worker, WorkerChange},
+};
 use futures::future::{OptionFuture, join_all, join3};
 use model::{Failures, Method, Policy};
 use std::time::Duration;

@@ -8,7 +8,7 @@ use crate::{
     network::SimConnect,
     versions::{self, request::Request, swift::Swift},
 };
-use client::{DocumentKind, Error};
+use client::{Error, types::DocumentKind};
 use http::Method;
 use model::iam::{Identity, IdentityName, Protocol};
 use std::{sync::OnceLock, time::Duration};

@@ -12,8 +12,9 @@ use crate::{
 };
 use bytes::Bytes;
 use client::{
-    AccountName, ContainerName, DocumentKind, Error, ErrorKind, GoalRequest, ObjectName,
-    PolicyName, SetOrder,
+    AccountName, ContainerName, Error, ErrorKind, ObjectName, PolicyName,
+    admin::{GoalRequest, SetOrder},
+    types::DocumentKind,
 };
 use futures::{TryStreamExt, future::join_all};
 use model::{ContainerId, Failures, PartitionId, PartitionTable};

@@ -10,7 +10,7 @@ use crate::{
         words::{format_bytes, format_count, format_number},
     },
 };
-use client::Cluster;
+use client::admin::Cluster;
 use diagnosis::SpeedReport;
 use model::{
     AccountName, ErrorKind,

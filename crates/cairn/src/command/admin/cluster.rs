@@ -8,7 +8,10 @@ use crate::{
     identity::now_micros,
     output::{Output, Table, time, words},
 };
-use client::{Client, Cluster, Levels, NodeId, NodeReport, ReplicaStatus, Warning};
+use client::{
+    Client,
+    admin::{Cluster, Levels, NodeId, NodeReport, ReplicaStatus, Warning},
+};
 use diagnosis::{Kind, Leaders, Problem, WaitingStatus, leaders, outage::SetOutage};
 use model::{Administrative, ClusterMap, ErrorKind, Liveness, PartitionId, Subject};
 use serde::Serialize;

@@ -9,7 +9,7 @@ use crate::{
     command::common::session,
     output::{Output, printable, words},
 };
-use client::{Cluster, Garbage, VolumeId, Worker};
+use client::admin::{Cluster, Garbage, VolumeId, Worker};
 use futures::TryStreamExt;
 use serde_json::json;
 

@@ -7,7 +7,8 @@ use crate::{
     output::{Advised, Output, Table},
 };
 use client::{
-    Client, Cluster, Error, Health, LostObject, StopVerdict, Survey, Topic, Verdict, Warning,
+    Client, Error,
+    admin::{Cluster, Health, LostObject, StopVerdict, Survey, Topic, Verdict, Warning},
 };
 use diagnosis::{Note, Objection, PolicyRow, SafetyReport, domain, outage::SetOutage};
 use model::NodeId;

@@ -11,7 +11,10 @@ use crate::{
 use anyhow::Context;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use clap::ValueEnum;
-use client::{OneTimeToken, PublicKey, TokenKind};
+use client::{
+    admin::{OneTimeToken, TokenKind},
+    types::PublicKey,
+};
 use serde::Serialize;
 use std::{
     net::SocketAddr,

@@ -6,7 +6,10 @@ use crate::{
     command::common::{readiness, session, waiting},
     output::{Output, Table, printable, words},
 };
-use client::{Cluster, Error, MemberReport, MembersReport, NodeId, SetOrder};
+use client::{
+    Error,
+    admin::{Cluster, MemberReport, MembersReport, NodeId, SetOrder},
+};
 use model::{
     Administrative, ErrorKind, Goals, Liveness, SetId, SetsReport, Subject, Volume, VolumeId,
 };

@@ -8,7 +8,7 @@ use crate::{
     failure::Exit,
     output::{Advised, Output, words},
 };
-use client::{Cluster, Survey, Topic, VolumeId, Worker};
+use client::admin::{Cluster, Survey, Topic, VolumeId, Worker};
 use model::Administrative;
 
 pub async fn drain(

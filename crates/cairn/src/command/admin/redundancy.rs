@@ -7,7 +7,10 @@ use crate::{
     failure::{Exit, usage},
     output::{Advised, Output},
 };
-use client::{Cluster, Failures, GoalPlan, GoalRequest, GoalStatus, Subject, Survey};
+use client::{
+    admin::{Cluster, Failures, GoalPlan, GoalRequest, GoalStatus, Survey},
+    types::Subject,
+};
 use serde::Serialize;
 
 const NO_GOAL: &str = "no redundancy goal is set: `cairn redundancy set` recommends one";

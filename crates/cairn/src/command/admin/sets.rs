@@ -6,7 +6,7 @@ use crate::{
     config::TimeSpan,
     output::{Output, Table, printable, words},
 };
-use client::{Cluster, SetOrder};
+use client::admin::{Cluster, SetOrder};
 use diagnosis::outage::SetOutage;
 use model::{MoveReport, MoveSettings, MoveStage, PartitionId, SetId, SetReport, SetsReport};
 use serde::Serialize;

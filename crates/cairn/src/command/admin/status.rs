@@ -11,7 +11,7 @@ use crate::{
         words::{format_bytes, format_count},
     },
 };
-use client::{Client, Credentials, Error, Verdict};
+use client::{Client, Credentials, Error, admin::Verdict};
 use diagnosis::{BriefReport, Note, SafetyLevel, SafetyReport, note_heading};
 use model::{AccountName, SYSTEM_ACCOUNT, UsageReport, Worker};
 use serde::Serialize;

@@ -12,7 +12,7 @@ use crate::{
     },
 };
 use anyhow::bail;
-use client::{Client, Cluster, Error};
+use client::{Client, Error, admin::Cluster};
 use model::{
     AccountName, ContainerName, Sizes, SpaceMeasurement, SpaceReport, SpaceTerm, UsageReport,
 };

@@ -10,7 +10,7 @@ use crate::{
     failure::Exit,
     output::{Output, Table, printable, time, words},
 };
-use client::{Client, Survey};
+use client::{Client, admin::Survey};
 use diagnosis::{RebuildProgress, leaders, volume_state};
 use model::{Administrative, ClusterMap, ErrorKind, Liveness, Load, Subject, Volume, VolumeId};
 use serde::Serialize;

@@ -2,7 +2,7 @@
 
 use crate::output::Output;
 use chunk::OfflineVolume;
-use client::Cluster;
+use client::admin::Cluster;
 use model::{Administrative, Error, ErrorKind, Subject};
 use serde_json::json;
 use std::path::Path;

@@ -7,7 +7,7 @@ use crate::{
     failure::usage,
     output::printable,
 };
-use client::{AccessQuestion, Client, Error, UserName};
+use client::{Client, Error, UserName, admin::AccessQuestion};
 use model::{AccountName, Action, ContainerName, Identity, IdentityName, Right, Subject};
 use s3::access::{BucketAccess, bucket_key_policy};
 use serde_json::Value;

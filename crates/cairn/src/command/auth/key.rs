@@ -13,7 +13,7 @@ use crate::{
     identity::now_micros,
     output::{Output, Table, printable, time},
 };
-use client::{AccessKeyDetails, AccessKeyId, Client, Credentials, SecretKey, UserName};
+use client::{AccessKeyId, Client, Credentials, SecretKey, UserName, admin::AccessKeyDetails};
 use model::level;
 use serde::Serialize;
 use serde_json::json;

@@ -1,7 +1,10 @@
 //! Lifecycle passes and undelivered notifications, of the cluster or of one container.
 
 use crate::output::{time, words};
-use client::{Client, Container, Error, Job, JobCounts, JobKind};
+use client::{
+    Client, Container, Error,
+    admin::{Job, JobCounts, JobKind},
+};
 use serde::Serialize;
 
 /// Totals of the jobs, for `--json`.

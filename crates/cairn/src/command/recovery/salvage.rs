@@ -8,7 +8,7 @@ use crate::{
     failure::usage,
     output::Output,
 };
-use client::{Client, Credentials, SealingKey};
+use client::{Client, Credentials, admin::SealingKey};
 use recovery::{
     put_back::{self, Options, Plan},
     salvage, steps,

@@ -2,7 +2,7 @@
 
 use super::view::StatusView;
 use crate::output::{printable, time::rfc3339};
-use client::Replications;
+use client::admin::Replications;
 use model::{
     ContainerName, SYSTEM_ACCOUNT,
     sites::{AccountMirror, MirrorRole},

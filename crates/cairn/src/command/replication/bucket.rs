@@ -1,7 +1,7 @@
 //! The bucket that a command names.
 
 use crate::output::{Output, printable};
-use client::{Client, Replication};
+use client::{Client, admin::Replication};
 use gateway::orders::{self, OrderError};
 use model::{AccountName, ContainerName, ErrorKind, ReplicationStatus, Subject};
 

@@ -2,7 +2,7 @@
 
 use crate::{config::host_location, failure::chain};
 use chunk::{ChunkServer, OfflineVolume, identity::VolumeIdentity};
-use client::{Client, Cluster};
+use client::{Client, admin::Cluster};
 use disk::OsDisk;
 use model::{Administrative, ClusterMap, Liveness, trial};
 use std::{path::Path, time::Duration};

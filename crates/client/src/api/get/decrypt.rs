@@ -2,8 +2,9 @@
 
 use super::OpenObject;
 use crate::{
-    Damages, Download, Error,
+    Download, Error,
     read::{
+        damage::Damages,
         locate::{LocatedRevision, base_request},
         parts::{PartLocation, PartPager, PartQuery},
         reader::replaced_error,

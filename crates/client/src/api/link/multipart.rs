@@ -2,8 +2,9 @@
 
 use super::LinkObject;
 use crate::{
-    CreateUpload, Error, VolumeFailure,
-    api::multipart::{PartsCopy, UploadCompletion},
+    Error,
+    api::multipart::{CreateUpload, PartsCopy, UploadCompletion},
+    error::VolumeFailure,
     read::parts::PartPager,
     rpc::{request_ids::RequestIds, upload_handle::UploadHandle},
     write::commit::CommitOutcome,

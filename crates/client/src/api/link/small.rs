@@ -2,7 +2,8 @@
 
 use super::LinkObject;
 use crate::{
-    Error, VolumeFailure,
+    Error,
+    error::VolumeFailure,
     read::{locate::LocatedRevision, small_reader::SmallRead},
     write::{commit::CommitOutcome, inline::SmallWrite},
 };

@@ -2,7 +2,8 @@
 
 use super::source_changed_error;
 use crate::{
-    Error, VolumeFailure,
+    Error,
+    error::VolumeFailure,
     read::locate::locate_own_chunks,
     rpc::{container_handle::ContainerHandle, context::ClientContext},
     write::{
@@ -17,7 +18,7 @@ use std::sync::Arc;
 pub(crate) struct LinkSource<'a> {
     pub(crate) handle: &'a ContainerHandle,
     pub(crate) object: &'a Object,
-    pub(crate) volumes: &'a [crate::VolumeRef],
+    pub(crate) volumes: &'a [crate::rpc::chunk_servers::VolumeRef],
 }
 
 impl LinkSource<'_> {

@@ -2,9 +2,10 @@
 
 use super::part::NewPart;
 use crate::{
-    Error, VolumeFailure, VolumeRef,
+    Error,
+    error::VolumeFailure,
     read::parts::{PartLocation, PartPager, PartQuery},
-    rpc::{context::ClientContext, upload_handle::UploadHandle},
+    rpc::{chunk_servers::VolumeRef, context::ClientContext, upload_handle::UploadHandle},
     write::{
         chunk_copy::{ExtentCopy, layout_of},
         orphans::OrphanGuard,

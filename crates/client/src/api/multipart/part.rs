@@ -1,7 +1,7 @@
 //! Uploads a part. It has its own blob, and is prepared, written and committed like an object.
 
 use crate::{
-    Client, Ending, Error, Source, Uploaded,
+    Client, Error, Source,
     builder::awaitable,
     counters::Counters,
     rpc::{
@@ -15,7 +15,7 @@ use crate::{
         chunk_map::stage_extents,
         commit_outcome::commit_or_abort,
         encrypt::{KeySource, encrypt},
-        finalize::{AtEndCallback, apply_at_end},
+        finalize::{AtEndCallback, Ending, Uploaded, apply_at_end},
         orphans::OrphanGuard,
         prepare::{MetadataPlacer, initial_placement_count},
     },
@@ -34,7 +34,7 @@ use std::sync::Arc;
 impl Client {
     /// Uploads a part of `upload`, which [`Client::show_upload`] returns. It replaces any part with the same number.
     /// Numbers range from 1 to [`MAX_PARTS`](model::MAX_PARTS), and parts may have any size. If the upload is
-    /// [encrypted](crate::CreateUpload::encrypt), so is the part.
+    /// [encrypted](crate::requests::CreateUpload::encrypt), so is the part.
     pub fn put_part(
         &self,
         account: &AccountName,

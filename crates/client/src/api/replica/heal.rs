@@ -1,8 +1,8 @@
 //! Finding and replacing the lost data of a container.
 
 use crate::{
-    Error, Replication, Source,
-    operator::replication::replication_call,
+    Error, Source,
+    operator::replication::{Replication, replication_call},
     read::locate::fetch_shown,
     rpc::{container_handle::ContainerHandle, metadata::call},
     write::{

@@ -2,7 +2,7 @@
 
 use super::ReplicaSession;
 use crate::{
-    Ending, Error, Source, Uploaded,
+    Error, Source,
     builder::awaitable,
     counters::Counters,
     rpc::metadata::{MetadataRpc, with_level},
@@ -11,7 +11,7 @@ use crate::{
         chunk_map::stage_extents,
         commit_outcome::commit_or_abort,
         encrypt::{KeySource, PlaintextSlot, encrypt},
-        finalize::{AtEndCallback, apply_at_end, md5_of},
+        finalize::{AtEndCallback, Ending, Uploaded, apply_at_end, md5_of},
         inline_attempts::InlineAttempts,
         orphans::OrphanGuard,
         prepare::MetadataPlacer,
@@ -280,7 +280,10 @@ impl SyncObject {
         commit_or_abort(handle, &[prepared.blob], orphans, send).await?;
         if let Some((version, modified)) = without_hash {
             let at = VersionPosition { name: self.object.clone(), version };
-            let replication = crate::Replication { client: client.clone(), handle: handle.clone() };
+            let replication = crate::operator::replication::Replication {
+                client: client.clone(),
+                handle: handle.clone(),
+            };
             // The version is stored, so no error may be returned. A check of the data adds a missing hash.
             if let Err(error) = replication.record_mirror_hash(&at, modified, written.hash).await {
                 tracing::warn!(%error, object = %at.name, "cannot record the hash of a replicated version");

@@ -22,7 +22,7 @@ pub struct RewindReport {
     /// False for a plan.
     pub applied: bool,
     /// Whether versions of that time were deleted permanently. Only
-    /// [`accept_loss`](crate::RewindContainer::accept_loss) allows that.
+    /// [`accept_loss`](crate::admin::RewindContainer::accept_loss) allows that.
     pub incomplete: bool,
     /// All objects that were examined, including deleted ones.
     pub scanned: u64,
@@ -63,7 +63,7 @@ pub struct RewindReport {
     pub irreversible: Vec<IrreversibleChange>,
     /// What to know before the rewind is applied.
     pub warnings: Vec<String>,
-    /// The last object that was examined, if the [time limit](crate::RewindContainer::time_limit) ended the call.
+    /// The last object that was examined, if the [time limit](crate::admin::RewindContainer::time_limit) ended the call.
     #[serde(skip)]
     pub continue_after: Option<ObjectName>,
 }
@@ -108,7 +108,7 @@ pub struct IrreversibleChange {
     pub last_date: Option<u64>,
     /// The object of the last such change, if it has the rewind's prefix.
     pub last_object: Option<ObjectName>,
-    /// Whether [`accept_loss`](crate::RewindContainer::accept_loss) accepts these changes.
+    /// Whether [`accept_loss`](crate::admin::RewindContainer::accept_loss) accepts these changes.
     pub is_deletion: bool,
 }
 

@@ -2,8 +2,11 @@
 
 use super::SnapshotJob;
 use crate::{
-    CreateUpload, Error,
-    api::{link::LinkSource, multipart::PartsCopy},
+    Error,
+    api::{
+        link::LinkSource,
+        multipart::{CreateUpload, PartsCopy},
+    },
     read::{
         locate::{LocateMode, LocatedRevision, fetch_metadata, locate_revision},
         parts::PartPager,

@@ -3,7 +3,10 @@
 //! Block checksums are not read, so the caller must verify the object's hash. The read gives up at the first error, and
 //! leaves decoding and damage reports to the ordinary reader.
 
-use crate::{VolumeRef, read::small::metachunk_ranges, rpc::chunk_servers::ChunkClient};
+use crate::{
+    read::small::metachunk_ranges,
+    rpc::chunk_servers::{ChunkClient, VolumeRef},
+};
 use bytes::Bytes;
 use futures::future::try_join_all;
 use model::{ChunkName, Extent, Method};

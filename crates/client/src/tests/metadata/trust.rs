@@ -1,7 +1,7 @@
 //! Which servers a client trusts if it has only an access key.
 
 use super::{ScriptedResult, ScriptedServer};
-use crate::{Client, Error, PublicKey};
+use crate::{Client, Error};
 use futures::future::BoxFuture;
 use model::{ErrorKind, SecretKey, Subject};
 use proto::v1::{
@@ -18,8 +18,8 @@ use std::{
     },
     time::Duration,
 };
-use tonic::{Request, Response};
-use transport::{App, BoxIo, Connect, KeyExchange, OlderCallers, Secret, TcpConnector};
+use tonic::{Request, Response, Status};
+use transport::{App, BoxIo, Connect, KeyExchange, OlderCallers, PublicKey, Secret, TcpConnector};
 
 const SECRET_KEY: &str = "change-me-now";
 

@@ -2,11 +2,12 @@
 
 use super::{MetachunkOutcome, MetachunkPlacement, WriteContext};
 use crate::{
-    Error, VolumeFailure, VolumeRef,
+    Error,
     counters::Counters,
+    error::VolumeFailure,
     rpc::{
         body_queue::BodyQueue,
-        chunk_servers::{ChunkPutError, MEMORY_RETRY_DELAY, MEMORY_TIMEOUT},
+        chunk_servers::{ChunkPutError, MEMORY_RETRY_DELAY, MEMORY_TIMEOUT, VolumeRef},
     },
     write::plan::{WriteCommand, WriteEvent, WritePlan},
 };

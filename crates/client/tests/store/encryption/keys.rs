@@ -6,9 +6,12 @@ use crate::{
     uploads::UploadFixture,
 };
 use cairn_client::{
-    ByteRange, Client, DocumentKind, Error, InContainer, KeyHolder, KeyId, KmsKey, Role, Rules,
-    Sealed, Source, Versioning, WrappingKey,
-    iam::{AccountNumber, IdentityName},
+    ByteRange, Client, Error, InContainer, KeyId, Source, Versioning, WrappingKey,
+    admin::{
+        KmsKey, Role,
+        iam::{AccountNumber, IdentityName},
+    },
+    types::{DocumentKind, KeyHolder, Rules, Sealed},
 };
 use std::io::Cursor;
 

@@ -3,8 +3,8 @@
 use super::{assert_readable, data_of, delete, pack_of, put_all};
 use crate::cluster::{StoreFixture, wait_for};
 use cairn_client::{
-    Damage, DamageKind,
     pack::{BlobReader, NewBlob, WrittenBlob},
+    types::{Damage, DamageKind},
 };
 use meta::packs::{BlobPurpose, PackMove, PartitionHandle};
 use model::{Error, Extent};

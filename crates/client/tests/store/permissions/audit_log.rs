@@ -5,7 +5,7 @@ use super::{
     policies::{set_policy, statement},
 };
 use crate::cluster::{StoreFixture, object, stones, test_data};
-use cairn_client::{ErrorKind, Role, UserKey, UserName};
+use cairn_client::{ErrorKind, UserKey, UserName, admin::Role};
 use model::Protocol;
 use serde_json::Value;
 

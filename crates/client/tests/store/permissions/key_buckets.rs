@@ -5,7 +5,7 @@ use super::{
     key_objects::{assert_refused, deny, log_in},
 };
 use crate::cluster::{account, container, stones};
-use cairn_client::{ContainerLock, DocumentKind, ErrorKind, Role, Versioning};
+use cairn_client::{ContainerLock, ErrorKind, Versioning, admin::Role, types::DocumentKind};
 use serde_json::json;
 
 #[tokio::test]

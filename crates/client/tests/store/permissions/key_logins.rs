@@ -3,8 +3,9 @@
 use super::assert_denied;
 use crate::cluster::{StoreFixture, account, container, object, stones, test_data, tomorrow};
 use cairn_client::{
-    AccessKeyId, BoxIo, Client, ClientBuilder, Connect, Error, ErrorKind, PublicKey, Role,
-    SecretKey, UserKey, UserName,
+    AccessKeyId, Client, ClientBuilder, Error, ErrorKind, SecretKey, UserKey, UserName,
+    admin::Role,
+    types::{BoxIo, Connect, PublicKey},
 };
 use futures::future::BoxFuture;
 use model::{Identity, IdentityName};

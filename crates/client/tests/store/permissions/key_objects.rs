@@ -3,8 +3,9 @@
 use super::key_logins::{SECRET, builder, id, start};
 use crate::cluster::{StoreFixture, account, container, object, stones, test_data, tomorrow};
 use cairn_client::{
-    Client, Condition, Description, DescriptionChanges, Error, Grant, Grantee, Permission,
-    Protection, Role, Versioning,
+    Client, Condition, Description, DescriptionChanges, Error, Versioning,
+    admin::Role,
+    types::{Grant, Grantee, Permission, Protection},
 };
 use model::{Header, Rules};
 use serde_json::{Value, json};

@@ -7,7 +7,7 @@ use crate::{
     },
     uploads::UploadFixture,
 };
-use cairn_client::{Client, DescriptionChanges, ErrorKind, Role, Versioning};
+use cairn_client::{Client, DescriptionChanges, ErrorKind, Versioning, admin::Role};
 use model::{DocumentKind, Identity, IdentityKind, IdentityName, Protocol, Session};
 use proto::v1::{
     self, metadata_client::MetadataClient, uploads_client::UploadsClient, users_client::UsersClient,

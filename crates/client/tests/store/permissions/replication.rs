@@ -8,7 +8,11 @@ use crate::{
     cluster::{StoreFixture, account, container, object, stones},
     replication::{open, rule},
 };
-use cairn_client::{Error, KmsKey, Role, Sealed};
+use cairn_client::{
+    Error,
+    admin::{KmsKey, Role},
+    types::Sealed,
+};
 use model::CurrentVersion;
 use serde_json::{Value, json};
 

@@ -5,7 +5,11 @@ use crate::{
     cluster::{StoreFixture, account, container, manual_packer, object, secret, stones, test_data},
     uploads::UploadFixture,
 };
-use cairn_client::{BoxIo, Client, Connect, Error, ErrorKind, InContainer, TrustLevel};
+use cairn_client::{
+    Client, Error, ErrorKind, InContainer,
+    requests::TrustLevel,
+    types::{BoxIo, Connect},
+};
 use futures::{TryStreamExt, future::BoxFuture};
 use proto::v1::{
     self,

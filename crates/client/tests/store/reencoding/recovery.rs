@@ -1,7 +1,7 @@
 //! Restores of backups that precede a conversion.
 
 use super::*;
-use cairn_client::{RecoveryReport, Remains};
+use cairn_client::admin::{RecoveryReport, Remains};
 use futures::TryStreamExt;
 use model::{BlobId, Encryption, EncryptionMark, KeyHolder, Protection, Sealed};
 

@@ -1,7 +1,10 @@
 //! A network that delays one request, and blocks new connections from then on until it is restored.
 
 use crate::cluster::{StoreFixture, secret};
-use cairn_client::{BoxIo, Client, Connect};
+use cairn_client::{
+    Client,
+    types::{BoxIo, Connect},
+};
 use futures::future::BoxFuture;
 use std::{io, sync::Arc};
 use tokio::{

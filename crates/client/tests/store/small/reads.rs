@@ -2,7 +2,7 @@
 
 use super::{network::LossyNetwork, place, read};
 use crate::cluster::{StoreFixture, object, stones, test_data, within};
-use cairn_client::{ByteRange, Error, Role, Rules, TrustLevel, Which};
+use cairn_client::{ByteRange, Error, Which, admin::Role, requests::TrustLevel, types::Rules};
 use std::{fs, path::PathBuf, time::Duration};
 
 /// Starts a cluster whose only pack holds `o` and then `p`.

@@ -6,7 +6,10 @@ use crate::cluster::{
     wait_for,
 };
 use cairn_client::{
-    Condition, Ending, Error, Precondition, Role, SmallPlace, Source, Timings, Versioning,
+    Condition, Error, Source, Versioning,
+    admin::{Role, SmallPlace},
+    requests::Ending,
+    types::{Precondition, Timings},
 };
 use md5::{Digest, Md5};
 use packer::Packer;

@@ -18,8 +18,8 @@ use crate::{
 use askama::Template;
 use audit::Event;
 use client::{
-    AccessKeyDetails, AccessKeyId, AccessKeyInfo, ErrorKind, Role, SecretKey, Suspension,
-    UserDetails, UserName,
+    AccessKeyId, ErrorKind, SecretKey, UserName,
+    admin::{AccessKeyDetails, AccessKeyInfo, Role, Suspension, UserDetails},
 };
 use model::{Action, Right};
 use s3::sts::TemporaryKey;

@@ -13,8 +13,9 @@ use crate::console::{
 };
 use askama::Template;
 use client::{
-    ClusterMap, Error, GoalStatus, ListedName, MemberReport, Method, Policy, PolicyName,
-    SYSTEM_ACCOUNT,
+    Error, ListedName, PolicyName,
+    admin::{ClusterMap, GoalStatus, MemberReport, Policy, SYSTEM_ACCOUNT},
+    types::Method,
 };
 use model::{BACKUPS_CONTAINER, Goals, Right};
 

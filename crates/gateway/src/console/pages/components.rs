@@ -6,7 +6,7 @@ use crate::console::{
     markup::{Markup, name, prose},
 };
 use askama::Template;
-use client::{Advice, Topic, advice};
+use client::admin::{Advice, Topic, advice};
 
 /// A list of labels with their values.
 #[derive(Default, Template)]

@@ -16,7 +16,10 @@ use crate::{
     objects::cluster_access::ClusterAccess,
 };
 use askama::Template;
-use client::{AuthoredEntry, ContainerLock, ListedName, LockMode, Period, VersionId, Versioning};
+use client::{
+    ContainerLock, ListedName, LockMode, Period, Versioning,
+    types::{AuthoredEntry, VersionId},
+};
 use model::{Quota, Sizes, Usage};
 use s3::{access::Policy, settings::BucketSettings};
 

@@ -17,7 +17,9 @@ use crate::console::{
     transfer::upload,
 };
 use askama::Template;
-use client::{Error, ErrorKind, FolderSizes, ListedName, ObjectName, Source, Upload, UploadsQuery};
+use client::{
+    Error, ErrorKind, ListedName, ObjectName, Source, Upload, UploadsQuery, requests::FolderSizes,
+};
 use http::StatusCode;
 use listing::{Entry, FolderListing};
 use model::Action;

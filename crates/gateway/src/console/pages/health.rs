@@ -13,7 +13,7 @@ use crate::console::{
     topology::{FailureImpact, TopologyDiagram},
 };
 use askama::Template;
-use client::{Administrative, Liveness, Note, Survey, Worker};
+use client::admin::{Administrative, Liveness, Note, Survey, Worker};
 use diagnosis::{PolicyRow, SafetyReport, note_heading};
 use model::{Capacity, clock::is_future};
 

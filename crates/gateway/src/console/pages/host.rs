@@ -14,7 +14,7 @@ use crate::console::{
     request::UserRequest,
 };
 use askama::Template;
-use client::{Administrative, Survey, Topic, VolumeId};
+use client::admin::{Administrative, Survey, Topic, VolumeId};
 use diagnosis::{domain, volumes_in};
 use std::time::Duration;
 

@@ -16,7 +16,10 @@ use crate::{
 };
 use askama::Template;
 use audit::Event;
-use client::{Error, ErrorKind, Role, SYSTEM_ACCOUNT, SecretKey, User, UserKey, UserName};
+use client::{
+    Error, ErrorKind, SecretKey, UserKey, UserName,
+    admin::{Role, SYSTEM_ACCOUNT, User},
+};
 use http::{StatusCode, Uri};
 use model::IdentityName;
 use percent_encoding::percent_decode_str;

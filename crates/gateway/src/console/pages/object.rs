@@ -29,7 +29,7 @@ use crate::{
 };
 use askama::Template;
 use chunks::ChunkTable;
-use client::{ErrorKind, KeyHolder, KeyId, Lock, Object, ObjectName, Which};
+use client::{ErrorKind, KeyId, Lock, Object, ObjectName, Which, types::KeyHolder};
 use futures::TryStreamExt;
 use model::Action;
 use versions::{VersionRow, list_versions};

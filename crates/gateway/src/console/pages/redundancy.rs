@@ -10,7 +10,10 @@ use crate::console::{
     request::UserRequest,
 };
 use askama::Template;
-use client::{Advice, ErrorKind, Failures, GoalPlan, GoalRequest, Warning};
+use client::{
+    ErrorKind,
+    admin::{Advice, Failures, GoalPlan, GoalRequest, Warning},
+};
 
 #[derive(Template)]
 #[template(path = "redundancy.html")]

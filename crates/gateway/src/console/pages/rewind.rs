@@ -12,7 +12,7 @@ use crate::console::{
     request::UserRequest,
 };
 use askama::Template;
-use client::{AccessKeyId, Error, RewindReport};
+use client::{AccessKeyId, Error, admin::RewindReport};
 use http::StatusCode;
 use jiff::{Timestamp, civil::DateTime, tz::Offset};
 use model::{Action, Subject, VersionId};

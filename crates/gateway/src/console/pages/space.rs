@@ -16,7 +16,7 @@ use crate::console::{
     request::UserRequest,
 };
 use askama::Template;
-use client::{AccountName, Administrative, Error};
+use client::{AccountName, Error, admin::Administrative};
 use diagnosis::{forecast_text, space_notes};
 use model::{Sizes, SpaceMeasurement, SpaceReport, UsageReport};
 

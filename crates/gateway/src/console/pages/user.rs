@@ -12,7 +12,10 @@ use crate::console::{
     request::UserRequest,
 };
 use askama::Template;
-use client::{Role, UserDetails, UserKey, UserName};
+use client::{
+    UserKey, UserName,
+    admin::{Role, UserDetails},
+};
 
 #[derive(Template)]
 #[template(path = "user.html")]

@@ -11,7 +11,10 @@ use crate::console::{
     request::UserRequest,
 };
 use askama::Template;
-use client::{Administrative, ErrorKind, Liveness, Survey, Topic, Volume, VolumeId};
+use client::{
+    ErrorKind,
+    admin::{Administrative, Liveness, Survey, Topic, Volume, VolumeId},
+};
 use diagnosis::{RebuildProgress, VolumeName, leaders, volume_state};
 
 #[derive(Template)]

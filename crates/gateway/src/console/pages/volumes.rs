@@ -10,7 +10,7 @@ use crate::console::{
     request::UserRequest,
 };
 use askama::Template;
-use client::{Administrative, Liveness, Survey, Topic, Volume, Worker, WorkerChange};
+use client::admin::{Administrative, Liveness, Survey, Topic, Volume, Worker, WorkerChange};
 use diagnosis::volume_state;
 
 #[derive(Template)]

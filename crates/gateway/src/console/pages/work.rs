@@ -9,7 +9,7 @@ use crate::console::{
     request::UserRequest,
 };
 use askama::Template;
-use client::{VolumeId, Worker, WorkerChange, WorkerHealth};
+use client::admin::{VolumeId, Worker, WorkerChange, WorkerHealth};
 use model::Unit;
 
 /// The unit of the field for a rate in bytes.

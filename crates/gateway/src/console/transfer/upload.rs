@@ -19,8 +19,9 @@ use crate::{
     },
 };
 use client::{
-    Condition, Container, Description, ErrorKind, ListedName, MAX_PARTS, ObjectName, PartsPage,
-    Protection, Source, UploadsQuery, VersionId, Which,
+    Condition, Container, Description, ErrorKind, ListedName, ObjectName, Source, UploadsQuery,
+    Which,
+    types::{MAX_PARTS, PartsPage, Protection, VersionId},
 };
 use http::StatusCode;
 use model::Action;

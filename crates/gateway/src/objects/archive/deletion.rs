@@ -11,7 +11,7 @@ use crate::objects::{
     error::Error,
 };
 use client::{
-    Condition, Container, Error as ClientError, ListedName, ObjectEntry, Precondition, Which,
+    Condition, Container, Error as ClientError, ListedName, ObjectEntry, Which, types::Precondition,
 };
 use model::Action;
 
@@ -168,7 +168,7 @@ async fn restore_previous(
             .version(previous.entry.version)
             .to(account, address.container, address.object)
             .delete_at(entry::readable_until(&previous.entry));
-        let link = conditions.iter().cloned().fold(link, client::LinkObject::condition);
+        let link = conditions.iter().cloned().fold(link, client::requests::LinkObject::condition);
         match link.await {
             // A concurrent request restored it.
             Err(ClientError::NoSuchObject(_)) => continue,
@@ -184,7 +184,8 @@ async fn restore_previous(
             return Err(Error::NotFound);
         }
         let removal = client.remove_object(account, address.container, address.object);
-        let removal = conditions.into_iter().fold(removal, client::RemoveObject::condition);
+        let removal =
+            conditions.into_iter().fold(removal, client::requests::RemoveObject::condition);
         match removal.await {
             Err(ClientError::Precondition(_)) => return Ok(false),
             deleted => deleted?,

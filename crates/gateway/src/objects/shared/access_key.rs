@@ -1,6 +1,6 @@
 //! A cached access key, prepared for verifying many requests.
 
-use client::{AccessKeyDetails, SecretKey};
+use client::{SecretKey, admin::AccessKeyDetails};
 use model::IdentityName;
 use s3::signature::SignatureVerifier;
 use transport::SealingKey;

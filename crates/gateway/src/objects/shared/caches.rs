@@ -2,8 +2,9 @@
 
 use crate::objects::shared::access_key::{CachedAccessKey, SiteKey};
 use client::{
-    AccessKeyId, Account, AccountName, ClusterMap, Container, ContainerId, ContainerName,
-    ContentId, Documents, Properties, User, UserName, Version,
+    AccessKeyId, Account, AccountName, Container, ContainerName, Properties, UserName, Version,
+    admin::{ClusterMap, User},
+    types::{ContainerId, ContentId, Documents},
 };
 use model::{AccountNumber, ContainerRole, IdentityName, KmsKey};
 use parking_lot::Mutex;

@@ -1,7 +1,7 @@
 //! A gateway serves requests only once the cluster's feature level supports the commands that it sends.
 
 use boxed::boxed;
-use client::{Client, Error, PartitionId};
+use client::{Client, Error, admin::PartitionId};
 use parking_lot::Mutex;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};

@@ -1,7 +1,10 @@
 //! Verifies the data of an object or part after its last byte.
 
 use crate::objects::{encryption::CustomerKey, error::Error::QuotaExceeded};
-use client::{Checksum, Ending, Error, Uploaded};
+use client::{
+    Checksum, Error,
+    requests::{Ending, Uploaded},
+};
 use std::io;
 
 /// Called with the plaintext's MD5 after the last byte. Returns the checksum to store; on an error, nothing is stored.

@@ -12,7 +12,10 @@ use crate::objects::{
     },
     write_context::{ChangeContext, requested},
 };
-use client::{Changed, Container, MAX_PARTS, Part, PartsPage, Source, Upload, Which};
+use client::{
+    Changed, Container, Part, Source, Upload, Which,
+    types::{MAX_PARTS, PartsPage},
+};
 use model::cost;
 use s3::object::completion::CompletedUpload;
 

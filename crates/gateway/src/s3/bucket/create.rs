@@ -11,7 +11,9 @@ use crate::{
         response,
     },
 };
-use client::{AccountName, Container, ContainerLock, ContainerName, DocumentKind, Versioning};
+use client::{
+    AccountName, Container, ContainerLock, ContainerName, Versioning, types::DocumentKind,
+};
 use http::StatusCode;
 use model::ContainerRole;
 use s3::{

@@ -16,7 +16,7 @@ use crate::{
         response,
     },
 };
-use client::DocumentKind;
+use client::types::DocumentKind;
 use http::{HeaderMap, StatusCode};
 use model::Action;
 use s3::{

@@ -8,7 +8,7 @@ use crate::s3::{
     listing::page::{PageRequest, S3ListPage},
     response,
 };
-use client::{ListedName, ObjectName, Version, VersionId, Which};
+use client::{ListedName, ObjectName, Version, Which, types::VersionId};
 use s3::{Code, version};
 use std::collections::BTreeMap;
 

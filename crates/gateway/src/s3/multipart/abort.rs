@@ -7,7 +7,7 @@ use crate::s3::{
     multipart::find,
     response,
 };
-use client::PartsPage;
+use client::types::PartsPage;
 use http::StatusCode;
 use s3::{object::condition, time};
 

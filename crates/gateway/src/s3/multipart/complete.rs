@@ -15,7 +15,7 @@ use crate::{
         response,
     },
 };
-use client::{Changed, PartsPage, Upload};
+use client::{Changed, Upload, types::PartsPage};
 use http::HeaderMap;
 use model::cost;
 use s3::{

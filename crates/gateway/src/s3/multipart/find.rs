@@ -9,7 +9,7 @@ use crate::{
         object::data_keys,
     },
 };
-use client::{PartsPage, Upload};
+use client::{Upload, types::PartsPage};
 use http::HeaderMap;
 use s3::{
     Code,

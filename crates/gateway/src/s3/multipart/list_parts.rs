@@ -8,7 +8,7 @@ use crate::s3::{
     object::data_keys,
     response,
 };
-use client::PartsPage;
+use client::types::PartsPage;
 use s3::{
     Code, listing,
     object::encryption::CUSTOMER_KEY_HEADERS,

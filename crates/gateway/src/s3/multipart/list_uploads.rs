@@ -10,7 +10,7 @@ use crate::{
         response,
     },
 };
-use client::{ListedName, UploadId, UploadsPage, UploadsQuery};
+use client::{ListedName, UploadId, UploadsQuery, types::UploadsPage};
 use s3::{Code, listing::S3ListParams, time, xml::XmlWriter};
 
 /// Responds with a page of a bucket's open uploads.

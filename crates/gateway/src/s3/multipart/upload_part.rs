@@ -20,7 +20,7 @@ use crate::{
         response,
     },
 };
-use client::{Container, Part, PartsPage, Upload};
+use client::{Container, Part, Upload, types::PartsPage};
 use http::{HeaderMap, StatusCode};
 use s3::{
     object::{completion, encryption},

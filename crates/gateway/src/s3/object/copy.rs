@@ -22,7 +22,9 @@ use crate::{
         response,
     },
 };
-use client::{Checksum, ChecksumAlgorithm, Description, Header, ObjectName, VersionId, Which};
+use client::{
+    Checksum, ChecksumAlgorithm, Description, Header, ObjectName, Which, types::VersionId,
+};
 use http::HeaderMap;
 use s3::{
     Code, access::ObjectFacts, checksum, object::copy::replaces, operation::Operation, time,

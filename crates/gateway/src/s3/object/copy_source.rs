@@ -11,7 +11,7 @@ use crate::{
         object::{conditions, data_keys, fields, input::MAX_BYTES},
     },
 };
-use client::{VersionId, Which};
+use client::{Which, types::VersionId};
 use http::HeaderMap;
 use s3::{
     Code,

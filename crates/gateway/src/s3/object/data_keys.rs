@@ -12,7 +12,10 @@ use crate::{
     },
     s3::{bucket_lookup::S3Bucket, call::S3Call, error::Result},
 };
-use client::{Encryption, KeyHolder, KeyId};
+use client::{
+    KeyId,
+    types::{Encryption, KeyHolder},
+};
 use http::HeaderMap;
 use s3::{
     Code,

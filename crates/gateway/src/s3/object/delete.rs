@@ -14,7 +14,7 @@ use crate::{
         response,
     },
 };
-use client::{Condition, Removal, Revision, Which};
+use client::{Condition, Removal, Which, types::Revision};
 use http::StatusCode;
 use s3::{Code, object::condition};
 

@@ -5,7 +5,7 @@ use crate::{
     objects::reader::{DataKind, ResolvedObject},
     s3::{bucket_lookup::S3Bucket, response},
 };
-use client::{Checksum, ObjectName, Tags, VersionId};
+use client::{Checksum, ObjectName, Tags, types::VersionId};
 use http::HeaderMap;
 use s3::{checksum, xml::XmlWriter};
 

@@ -10,7 +10,7 @@ use crate::{
         response,
     },
 };
-use client::{Lock, LockObject, ObjectEntry};
+use client::{Lock, ObjectEntry, requests::LockObject};
 use http::StatusCode;
 use model::Action;
 use s3::{Code, access::AccessRequest, describe, object::lock};

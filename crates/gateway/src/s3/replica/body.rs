@@ -6,7 +6,7 @@ use crate::{
     s3::{body::Frames, error::S3Error},
 };
 use bytes::Bytes;
-use client::{AccountName, Encryption, Source, Uploaded};
+use client::{AccountName, Source, requests::Uploaded, types::Encryption};
 use futures::{StreamExt, TryStreamExt, stream};
 use model::Hash;
 use parking_lot::Mutex;

@@ -15,7 +15,7 @@ use crate::{
     },
 };
 use audit::{Event, Kind};
-use client::{Replication, Which};
+use client::{Which, admin::Replication};
 use futures::FutureExt;
 use http::Response;
 use model::{Action, ReplicaRefusal};

@@ -5,7 +5,7 @@ use crate::{
     objects::cluster_access::ClusterAccess,
     s3::{bucket_lookup::S3Bucket, call::S3Call},
 };
-use client::{ObjectName, Replication};
+use client::{ObjectName, admin::Replication};
 use model::{Action, JobId, ReplicaStatus};
 use replication::ErrorKind;
 

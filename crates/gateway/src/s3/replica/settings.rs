@@ -9,7 +9,11 @@ use crate::{
     objects::{cluster_access::ClusterAccess, gateway::Gateway},
     sites::replica::{grants, held_settings},
 };
-use client::{Client, Container, DocumentKind, KmsKeyRef, Peer, Replication};
+use client::{
+    Client, Container,
+    admin::{Peer, Replication},
+    types::{DocumentKind, KmsKeyRef},
+};
 use model::{
     level,
     sites::{BucketChange, Configuration, ContainerSettings, SourceSettings, StatementId},
@@ -123,7 +127,7 @@ impl SessionCall<'_> {
         let withheld = revoked::withhold(&container, &stored, &site.shared_denies, &mut source);
         let withheld = withheld.map_err(ReplicaError::rejected)?;
         let mut is_held = false;
-        let is_frozen = container.frozen == client::Frozen::Forever;
+        let is_frozen = container.frozen == client::types::Frozen::Forever;
         if is_frozen || (is_behind && container.objects > 0) {
             let held = held_settings::without_openings(&container, &stored, &site, &source);
             let held = held.map_err(ReplicaError::rejected)?;

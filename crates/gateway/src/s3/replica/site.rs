@@ -8,7 +8,7 @@ use crate::{
         error::{Result, S3Error},
     },
 };
-use client::{AccountName, ContainerId, ContainerName};
+use client::{AccountName, ContainerName, types::ContainerId};
 use replication::account::SITE_HEADER;
 use s3::{
     operation::Operation,

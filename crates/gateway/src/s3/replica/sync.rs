@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{objects::audit_trail::event_on, s3::error::S3Error};
 use audit::{Event, Kind, Outcome};
-use client::{Ending, SyncData, SyncObject};
+use client::{SyncData, SyncObject, requests::Ending};
 use futures::{FutureExt, future::join_all};
 use model::{Action, CurrentVersion, Timeline, UploadId, VersionId, VersionPosition};
 use replication::{

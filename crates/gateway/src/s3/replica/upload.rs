@@ -8,7 +8,7 @@ use super::{
 use crate::objects::{
     kms::KeyUse, shared::reservation::LISTING_BYTES, write::multipart::list_all_parts,
 };
-use client::Ending;
+use client::requests::Ending;
 use model::{
     Description, ListedName, ObjectName, PartsPage, Protection, Upload, UploadId, UploadsQuery,
 };

@@ -5,7 +5,7 @@
 
 use super::job::{AccountJob, Problem, Result};
 use crate::sites::replica::roles::{bucket_names, for_buckets};
-use client::{AccountName, Client, ContainerName, Error, Hash, Peer};
+use client::{AccountName, Client, ContainerName, Error, admin::Peer, types::Hash};
 use diagnosis::words::format_count;
 use model::sites::{AccountMirror, SharedMark, SharedState, account_remote, is_site_user};
 use replication::{

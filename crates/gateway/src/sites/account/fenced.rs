@@ -17,7 +17,10 @@ use crate::{
         source_settings::CurrentSettings,
     },
 };
-use client::{Container, ContainerName, DocumentKind, Error, ErrorKind, Hash, Properties};
+use client::{
+    Container, ContainerName, Error, ErrorKind, Properties,
+    types::{DocumentKind, Hash},
+};
 use model::{
     Documents,
     sites::{

@@ -1,7 +1,7 @@
 //! Decides which identities are sent early, so that their new rights wait for the queued changes of objects.
 
 use super::job::{AccountJob, Result};
-use client::{ContainerName, Hash, ReplicationStatus};
+use client::{ContainerName, admin::ReplicationStatus, types::Hash};
 use model::sites::{SharedName, account_remote};
 use std::collections::{BTreeMap, BTreeSet};
 

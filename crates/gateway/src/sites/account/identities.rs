@@ -4,7 +4,7 @@ use super::{
     held::{Backlog, Held},
     job::{AccountJob, Result},
 };
-use client::{ContainerName, ErrorKind, Hash};
+use client::{ContainerName, ErrorKind, types::Hash};
 use model::{
     IdentityKind,
     sites::{

@@ -4,7 +4,7 @@ use crate::{
     objects::{cluster_access::ClusterAccess, error::Error as GatewayError, gateway::Gateway},
     sites::replica::roles::MirroredBuckets,
 };
-use client::{Client, ClusterId};
+use client::{Client, admin::ClusterId};
 use model::sites::{AccountMirror, account_rule};
 use provider::api::ApiClient;
 use replication::account::{AccountCall, AccountClient, SiteState};

@@ -15,7 +15,11 @@ use crate::{
         roles::{bucket_names, for_buckets},
     },
 };
-use client::{ContainerName, Error, Hash, PauseReason, Peer, ReplicationStatus};
+use client::{
+    ContainerName, Error,
+    admin::{PauseReason, Peer, ReplicationStatus},
+    types::Hash,
+};
 use model::sites::{
     AccountMirror, MirrorRole, SharedOutcome, account_remote, account_rule, is_site_user,
 };

@@ -186,7 +186,7 @@ async fn is_open_by_name(job: &AccountJob, name: &ContainerName) -> Result<Optio
     Ok(Some(
         has_outsiders
             || settings.acl.is_some()
-            || stored.contains_key(&client::DocumentKind::Website),
+            || stored.contains_key(&client::types::DocumentKind::Website),
     ))
 }
 

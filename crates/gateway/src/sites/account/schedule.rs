@@ -5,7 +5,7 @@ use crate::{
     objects::{cluster_access::ClusterAccess, gateway::Gateway},
     sites::replica::roles::MirroredBuckets,
 };
-use client::{AccountName, JobId, Sites};
+use client::{AccountName, Sites, admin::JobId};
 use model::sites::{AccountMirror, MirrorRole};
 use std::{collections::BTreeMap, sync::atomic::Ordering};
 use tokio::{

@@ -7,7 +7,7 @@ use super::{
     pass::Passes,
 };
 use crate::sites::replica::roles::{bucket_names, for_buckets};
-use client::{ContainerName, ReplicationStatus};
+use client::{ContainerName, admin::ReplicationStatus};
 use model::sites::{MirrorRole, SharedOutcome};
 use replication::{
     ErrorKind, HELD_SETTINGS,

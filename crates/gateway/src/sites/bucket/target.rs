@@ -5,7 +5,7 @@ use crate::{
     objects::{cluster_access::ClusterAccess, gateway::Gateway},
     sites::stored_data::StoredData,
 };
-use client::{Client, Replication};
+use client::{Client, admin::Replication};
 use futures::{FutureExt, future::BoxFuture, stream::BoxStream};
 use model::{
     AccountName, Change, ChangesQuery, ContainerName, DetailsPage, DetailsQuery, FailureReason,

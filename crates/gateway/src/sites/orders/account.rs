@@ -2,7 +2,7 @@
 
 use super::waiting::{OnWait, OrderError, Result, poll};
 use crate::sites::replica::roles::for_buckets;
-use client::{Client, ContainerName, Replications};
+use client::{Client, ContainerName, admin::Replications};
 use model::{
     AccountName, ErrorKind, Subject,
     sites::{AccountMirror, account_remote, is_site_user},

@@ -1,7 +1,7 @@
 //! The procedures that wait for the replication job of one bucket.
 
 use super::waiting::{Deadline, OnWait, OrderError, Result, poll};
-use client::{AccountName, Client, ContainerName, Replication};
+use client::{AccountName, Client, ContainerName, admin::Replication};
 use diagnosis::{ReplicationReport, words::format_count};
 use model::{
     Change, ChangesQuery, ErrorKind, ObjectName, ReplicationMode, ReplicationStatus, Subject,

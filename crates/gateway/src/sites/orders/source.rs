@@ -5,7 +5,7 @@ use super::{
     bucket::activity,
     waiting::{Deadline, OrderError, Result},
 };
-use client::Replications;
+use client::admin::Replications;
 use diagnosis::words::{format_count, format_duration};
 use futures::TryStreamExt;
 use model::{

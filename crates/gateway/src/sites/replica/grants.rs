@@ -2,7 +2,7 @@
 //! user or IAM role which the source has never meant.
 
 use crate::objects::cluster_access::ClusterAccess;
-use client::{AccountName, Client, Container, DocumentKind, Error, Peer};
+use client::{AccountName, Client, Container, Error, admin::Peer, types::DocumentKind};
 use model::{
     AccountNumber, IdentityKind, TEMP_URL_KEYS,
     sites::{BucketChange, Configuration, SharedName, SourceSettings},

@@ -1,7 +1,7 @@
 //! Holds back the settings that open a replica, while it may have objects that its source has since closed or deleted.
 
 use crate::sites::replica::grants::swift_grants;
-use client::{Container, DocumentKind, Properties};
+use client::{Container, Properties, types::DocumentKind};
 use model::sites::{BucketSite, SourceSettings};
 use s3::{
     access::Policy,

@@ -5,7 +5,7 @@ use super::{
     roles::{MirroredBuckets, bucket_names, for_buckets},
 };
 use crate::objects::{cluster_access::ClusterAccess, gateway::Gateway};
-use client::{AccountName, ContainerName, Error, ErrorKind, Hash, Peer, Versioning};
+use client::{AccountName, ContainerName, Error, ErrorKind, Versioning, admin::Peer, types::Hash};
 use futures::future::try_join_all;
 use model::sites::{AccountMirror, BucketChange, Contents, SharedOutcome, is_site_user, site_user};
 use replication::account::{MAX_BUCKETS, SETTING_ASIDE};

@@ -3,7 +3,8 @@
 
 use super::unsent;
 use client::{
-    AccountName, Client, Container, ContainerName, DocumentKind, Error, ErrorKind, Frozen,
+    AccountName, Client, Container, ContainerName, Error, ErrorKind,
+    types::{DocumentKind, Frozen},
 };
 use futures::{StreamExt, TryStreamExt, stream};
 use model::{

@@ -4,8 +4,9 @@
 //! mirrored. So they take no more space, and become current only if an operator copies them back.
 
 use client::{
-    AccountName, Client, ContainerId, ContainerName, ContentId, Error, ErrorKind, ObjectName,
-    SYSTEM_ACCOUNT, UserName, Versioning,
+    AccountName, Client, ContainerName, Error, ErrorKind, ObjectName, UserName, Versioning,
+    admin::SYSTEM_ACCOUNT,
+    types::{ContainerId, ContentId},
 };
 use futures::TryStreamExt;
 use model::{

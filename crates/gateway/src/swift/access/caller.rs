@@ -37,7 +37,7 @@ impl SwiftCaller {
 mod tests {
     use super::*;
     use crate::swift::path::SwiftAccount;
-    use client::Role;
+    use client::admin::Role;
     use http::Method;
     use s3::access::swift::{
         self, AccessDecision, SwiftAccessRequest,

@@ -30,7 +30,7 @@ use crate::{
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
-use client::{Description, Lock, Notes};
+use client::{Description, Lock, types::Notes};
 use futures::{FutureExt, StreamExt};
 use http::{HeaderMap, StatusCode};
 use md5::{Digest, Md5};

@@ -12,7 +12,7 @@ use crate::{
         path::SwiftAccount,
     },
 };
-use client::Role;
+use client::admin::Role;
 use http::{Method, Response, StatusCode};
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -10,7 +10,10 @@ use crate::{
         web::cdn_url,
     },
 };
-use client::{AccountName, Error, Role, User, UserKey, UserName};
+use client::{
+    AccountName, Error, UserKey, UserName,
+    admin::{Role, User},
+};
 use http::{HeaderMap, Method, Response, StatusCode, header};
 use model::{ErrorCondition, IdentityName};
 use s3::access::{ParsedPrincipal, S3Caller};

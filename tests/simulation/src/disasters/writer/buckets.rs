@@ -2,7 +2,7 @@
 
 use super::{ACCOUNTS, Bucket, BucketKind, Writer};
 use crate::disasters::record::{BucketPath, Resource};
-use client::{AccountName, ContainerLock, DocumentKind, Error, Versioning, Which};
+use client::{AccountName, ContainerLock, Error, Versioning, Which, types::DocumentKind};
 use s3::settings::S3BucketConfig;
 
 impl Writer {

@@ -19,7 +19,7 @@ use crate::{
     sets::SET_SIZE,
     workload::{ClientRole, connect},
 };
-use client::{Client, SetOrder};
+use client::{Client, admin::SetOrder};
 use futures::{FutureExt, future::LocalBoxFuture};
 use model::SetId;
 use std::{cell::Cell, collections::BTreeMap, rc::Rc, sync::Arc, time::Duration};

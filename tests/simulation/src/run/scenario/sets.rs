@@ -12,7 +12,7 @@ use crate::{
     sets::{SET_SIZE, SetsPlan, Variant, tracker::GroupTracker},
     workload::sets::{Witness, pick_busy_partition},
 };
-use client::SetOrder;
+use client::admin::SetOrder;
 use model::{PartitionId, SetId};
 use std::time::Duration;
 

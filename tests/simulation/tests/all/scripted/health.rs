@@ -4,7 +4,10 @@ use super::steps::{
     HOUR, SECOND, check_objects, data_leader, limit_to, put, repairs_queued, set_worker, wait_for,
     wait_for_verdict, wait_until_down, wait_until_repaired,
 };
-use client::{Error, Verdict, Worker, WorkerChange};
+use client::{
+    Error,
+    admin::{Verdict, Worker, WorkerChange},
+};
 use model::VolumeId;
 use simulation::script::Setup;
 use std::time::Duration;

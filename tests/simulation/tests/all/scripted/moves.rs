@@ -4,7 +4,7 @@ use super::steps::{
     CONTAINER, HOUR, SECOND, check_objects, chunks_on, container, data_of, keep_one_copy, name,
     names, pause_for, put, set_worker, wait_for, wait_until_down, wait_until_repaired,
 };
-use client::Worker;
+use client::admin::Worker;
 use futures::future::join_all;
 use model::VolumeId;
 use simulation::script::{ScriptedCluster, Setup};

@@ -1,8 +1,8 @@
 //! The steps that scripts share.
 
 use client::{
-    AccountName, Client, ContainerName, Health, InContainer, ObjectName, Problem, Verdict, Worker,
-    WorkerChange,
+    AccountName, Client, ContainerName, InContainer, ObjectName,
+    admin::{Health, Problem, Verdict, Worker, WorkerChange},
 };
 use futures::future::join_all;
 use model::{ChunkName, Liveness, PartitionId, VolumeId};

@@ -7,7 +7,7 @@ use crate::{
     output::{Output, printable},
 };
 use anyhow::Result;
-use client::{AccessQuestion, Client};
+use client::{Client, admin::AccessQuestion};
 use model::{IdentityKind, IdentityName};
 use serde::Serialize;
 

@@ -10,7 +10,7 @@ use crate::{
     secret,
 };
 use anyhow::Context;
-use client::AccessKeys;
+use client::admin::AccessKeys;
 use serde::Serialize;
 use std::path::{Path, PathBuf};
 use transport::Secret;

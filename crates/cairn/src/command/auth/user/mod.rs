@@ -11,7 +11,10 @@ use crate::{
     output::{Output, Table, printable, time},
 };
 use anyhow::Context;
-use client::{Client, Credentials, Role, Suspension, UserDetails, UserKey, UserName};
+use client::{
+    Client, Credentials, UserKey, UserName,
+    admin::{Role, Suspension, UserDetails},
+};
 use serde::Serialize;
 use std::path::{Path, PathBuf};
 

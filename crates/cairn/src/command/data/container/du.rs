@@ -4,7 +4,7 @@ use crate::{
     command::common::input,
     output::{Output, Table, words},
 };
-use client::{Client, FolderSizes};
+use client::{Client, requests::FolderSizes};
 use model::{AccountName, Sizes};
 use std::ffi::OsStr;
 

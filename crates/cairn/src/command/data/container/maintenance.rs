@@ -8,7 +8,10 @@ use crate::{
     failure::Exit,
     output::{Output, printable, words},
 };
-use client::{Client, Flushed, Removed, Snapshot};
+use client::{
+    Client,
+    requests::{Flushed, Removed, Snapshot},
+};
 use futures::TryStreamExt;
 use gateway::resolve::IndirectKind;
 use model::{AccountName, ContainerName, ObjectEntry};

@@ -8,7 +8,10 @@ use crate::{
     identity::now_micros,
     output::{Output, printable, words},
 };
-use client::{Client, Error, IrreversibleChange, RewindReport};
+use client::{
+    Client, Error,
+    admin::{IrreversibleChange, RewindReport},
+};
 use jiff::Timestamp;
 use model::{AccountName, ObjectName, Subject};
 use parking_lot::Mutex;

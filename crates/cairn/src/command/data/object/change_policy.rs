@@ -4,7 +4,7 @@ use super::{ObjectContext, parse_names};
 use crate::{
     arguments::ObjectArgs, command::common::unworkable, config::TimeSpan, output::printable,
 };
-use client::PolicyChange;
+use client::requests::PolicyChange;
 use model::{PolicyName, Version};
 
 pub async fn run(

@@ -49,7 +49,7 @@ pub async fn run(context: &ObjectContext, args: &DeleteArgs) -> anyhow::Result<E
     };
     let mut batch = BatchResults::new(context.output, outcomes.len());
     for (object, outcome) in outcomes {
-        let result = outcome.map(|client::Deleted { version, marker }| {
+        let result = outcome.map(|client::requests::Deleted { version, marker }| {
             let (account, container) = (context.account.as_str(), container.as_str());
             let deleted =
                 DeletedObjectView { account, container, object: object.as_str(), version, marker };
@@ -66,7 +66,7 @@ async fn delete_version(
     object: &ObjectName,
     version: Version,
     bypass: bool,
-) -> Result<client::Deleted, client::Error> {
+) -> Result<client::requests::Deleted, client::Error> {
     let ObjectContext { client, account, .. } = context;
     if !bypass {
         // `delete_object` works at every feature level; only the newer `remove_object` can bypass governance.
@@ -77,7 +77,7 @@ async fn delete_version(
         let message = format!("there is no version {version} of {}", printable(object.as_str()));
         return Err(model::Error::not_found(Subject::Object, message).into());
     }
-    Ok(client::Deleted { version, marker: false })
+    Ok(client::requests::Deleted { version, marker: false })
 }
 
 impl DeletedObjectView<'_> {

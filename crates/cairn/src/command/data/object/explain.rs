@@ -5,7 +5,7 @@ use crate::{
     arguments::ObjectArgs,
     output::{Advised, Table, printable, time, words},
 };
-use client::{Explained, Explanation, Fitness, LocatedChunk, Topic};
+use client::admin::{Explained, Explanation, Fitness, LocatedChunk, Topic};
 use model::{ClusterMap, Location, ObjectName, PolicyName, Version, VolumeId};
 use serde::Serialize;
 

@@ -13,7 +13,7 @@ use crate::{
 };
 use anyhow::Context;
 use bytes::Bytes;
-use client::{ByteRange, OpenObject, Timings};
+use client::{ByteRange, OpenObject, types::Timings};
 use futures::{StreamExt, TryStreamExt, stream::BoxStream};
 use gateway::resolve::{IndirectKind, LogicalObject};
 use model::{ContainerName, ObjectName, Version};

@@ -28,9 +28,9 @@ pub async fn run(
     let (container, object) = parse_names(args)?;
     let head = context.client.head_object(&context.account, &container, &object);
     let mut head = head.trust(match trust {
-        TrustLevel::Metadata => client::TrustLevel::Metadata,
-        TrustLevel::Readable => client::TrustLevel::Readable,
-        TrustLevel::Complete => client::TrustLevel::Complete,
+        TrustLevel::Metadata => client::requests::TrustLevel::Metadata,
+        TrustLevel::Readable => client::requests::TrustLevel::Readable,
+        TrustLevel::Complete => client::requests::TrustLevel::Complete,
     });
     if let Some(version) = args.version {
         head = head.version(Version(version));
@@ -88,11 +88,17 @@ async fn failure_verdict(
         return Ok(UNREADABLE);
     }
     let head = context.client.head_object(&context.account, &container, &object);
-    Ok(match head.version(current.entry.version).trust(client::TrustLevel::Readable).await {
-        Ok(true) => {
-            "can be read, but lacks chunks: `cairn object repair BUCKET OBJECT` rebuilds them"
-        }
-        Ok(false) => UNREADABLE,
-        Err(_) => "exists, but lacks chunks",
-    })
+    Ok(
+        match head
+            .version(current.entry.version)
+            .trust(client::requests::TrustLevel::Readable)
+            .await
+        {
+            Ok(true) => {
+                "can be read, but lacks chunks: `cairn object repair BUCKET OBJECT` rebuilds them"
+            }
+            Ok(false) => UNREADABLE,
+            Err(_) => "exists, but lacks chunks",
+        },
+    )
 }

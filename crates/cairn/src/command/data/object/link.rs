@@ -6,7 +6,7 @@ use crate::{
     command::common::{input, locks, missing, swift_properties},
     output::{printable, words},
 };
-use client::Linked;
+use client::requests::Linked;
 use model::{Precondition, Version};
 use serde::Serialize;
 use tokio::time::Instant;

@@ -5,7 +5,7 @@ use crate::{
     arguments::LocateArgs,
     output::{Table, printable, time, words},
 };
-use client::{ChunkFooter, ChunkState, Located, LocatedChunk, Placed};
+use client::admin::{ChunkFooter, ChunkState, Located, LocatedChunk, Placed};
 use model::{
     AccountName, BlobId, ChunkName, ClusterMap, ContainerName, PolicyName, SmallPlace, Version,
     VolumeId,

@@ -28,7 +28,7 @@ struct PurgedObjectView<'a> {
     container: &'a str,
     object: &'a str,
     #[serde(flatten)]
-    removed: client::Removed,
+    removed: client::requests::Removed,
 }
 
 pub async fn discard_data(

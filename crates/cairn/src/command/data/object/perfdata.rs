@@ -1,6 +1,6 @@
 //! How long the stages of a transfer took.
 
-use client::{Stages, Timings};
+use client::types::{Stages, Timings};
 use std::{collections::BTreeMap, time::Duration};
 
 /// The duration of each measured stage in seconds, by the stage's name.

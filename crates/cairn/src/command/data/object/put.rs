@@ -11,7 +11,7 @@ use crate::{
     failure::usage,
     output::{printable, words},
 };
-use client::{Stored, Timings};
+use client::{Stored, types::Timings};
 use gateway::media_type;
 use model::{ObjectName, PolicyName, Precondition};
 use serde::Serialize;

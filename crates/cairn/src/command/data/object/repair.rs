@@ -6,7 +6,7 @@ use crate::{
     output::{printable, words},
 };
 use anyhow::Context;
-use client::{ChunkCheck, Repaired};
+use client::admin::{ChunkCheck, Repaired};
 use model::Version;
 use serde::Serialize;
 use std::time::Duration;

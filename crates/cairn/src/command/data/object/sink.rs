@@ -2,7 +2,7 @@
 
 use crate::failure::usage;
 use anyhow::Context;
-use client::UnfinishedFile;
+use client::types::UnfinishedFile;
 use std::{
     io,
     path::{Path, PathBuf},

@@ -5,7 +5,7 @@ use crate::{
     arguments::ObjectArgs,
     output::{printable, words},
 };
-use client::Truncated;
+use client::requests::Truncated;
 use model::Version;
 use serde::Serialize;
 

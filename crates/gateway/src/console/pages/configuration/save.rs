@@ -14,7 +14,10 @@ use crate::{
         cluster_access::ClusterAccess,
     },
 };
-use client::{ContainerLock, DocumentKind, KmsKeyRef};
+use client::{
+    ContainerLock,
+    types::{DocumentKind, KmsKeyRef},
+};
 use http::HeaderMap;
 use model::Action;
 use s3::settings::{BucketSettings, S3BucketConfig};

@@ -6,7 +6,7 @@ use crate::{
     console::{format::format_count, links::Folder, pages::files::PAGE_SIZE},
     objects::resolve,
 };
-use client::{Client, Error, FolderSizes, ListedName, ObjectEntry};
+use client::{Client, Error, ListedName, ObjectEntry, requests::FolderSizes};
 use std::{cmp::Reverse, collections::BTreeMap};
 
 /// A search or a sort makes at most this many calls, for `SCAN_CALL_NAMES` names each.

@@ -24,7 +24,7 @@ struct IdentityPage<'a> {
     own: IdentityLink,
     overview: String,
     arn: Markup,
-    base_role: Option<client::Role>,
+    base_role: Option<client::admin::Role>,
     lists: Vec<LinkList>,
     /// The link to the next page of holders: the members of a group, or the identities that have a policy attached.
     next_holders: Option<String>,

@@ -11,7 +11,7 @@ use crate::{
     objects::{address::VersionAddress, delete::delete, resolve::IndirectKind},
 };
 use client::{
-    DescriptionChanges, LockMode, LockObject, ObjectName, Retention, Tags, Version, Which,
+    DescriptionChanges, LockMode, ObjectName, Retention, Tags, Version, Which, requests::LockObject,
 };
 use jiff::{civil::Date, tz::TimeZone};
 use model::Action;

@@ -8,7 +8,10 @@ use crate::{
     },
     objects::address::VersionAddress,
 };
-use client::{Explained, Fitness, LocatedChunk, Object, SmallPlace, Topic, advice};
+use client::{
+    Object,
+    admin::{Explained, Fitness, LocatedChunk, SmallPlace, Topic, advice},
+};
 use std::time::Duration;
 use tokio::time::Instant;
 

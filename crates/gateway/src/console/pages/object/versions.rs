@@ -10,7 +10,10 @@ use crate::{
     },
     objects::{address::VersionAddress, resolve},
 };
-use client::{AuthoredEntry, ListedName, Version, VersionId, Writer};
+use client::{
+    ListedName, Version,
+    types::{AuthoredEntry, VersionId, Writer},
+};
 
 /// The number of versions per page.
 const MAX_VERSIONS: u32 = 50;

@@ -2,7 +2,7 @@
 
 use super::{SiteCall, check_count, is_on_partial_change};
 use crate::s3::replica::error::Result;
-use client::Hash;
+use client::types::Hash;
 use model::sites::{AccountMirror, SharedChange, SharedMark, SharedName, SharedOutcome};
 use replication::account::{AccountReply, MAX_ITEMS, NOT_ARRIVED, PARTLY_CHANGED, fingerprint};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,7 +1,7 @@
 //! The headers of a copied version, and whether the target's current version equals it.
 
 use crate::{http::headers, objects::attributes::s3_headers, sites::bucket::target::Source};
-use client::{ContainerId, Header, Object, ObjectEntry, Tags};
+use client::{Header, Object, ObjectEntry, Tags, types::ContainerId};
 use http::HeaderMap;
 use s3::{object::encryption::SSE_S3_HEADER, query::escape};
 

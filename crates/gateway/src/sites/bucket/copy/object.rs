@@ -9,7 +9,7 @@ use crate::{
     objects::resolve::IndirectKind,
     sites::bucket::target::{JobError, SendError, Source},
 };
-use client::{KeyHolder, ObjectEntry, OpenObject, Version};
+use client::{ObjectEntry, OpenObject, Version, types::KeyHolder};
 use http::Method;
 use model::{Change, DetailsQuery, FailureReason, PauseReason, VersionPosition, clock::is_future};
 use s3::{replication::PrefixRule, settings::tags};

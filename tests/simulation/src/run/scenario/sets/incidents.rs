@@ -6,7 +6,7 @@ use crate::{
     raft_group::Group,
     sets::{MoveStep, tracker::GroupTracker},
 };
-use client::SetOrder;
+use client::admin::SetOrder;
 use kvstore::Store;
 use model::{MoveStage, PartitionId, SetId};
 use std::time::Duration;

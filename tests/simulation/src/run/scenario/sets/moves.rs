@@ -5,7 +5,7 @@ use crate::{
     invariant::convergence::set_of,
     sets::{MoveStep, MoveVictim, tracker::GroupTracker},
 };
-use client::SetOrder;
+use client::admin::SetOrder;
 use disk::testing::DiskFaults;
 use model::{Holder, PartitionId, SetId};
 use std::time::Duration;

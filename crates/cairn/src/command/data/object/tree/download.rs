@@ -17,7 +17,7 @@ use crate::{
 };
 use anyhow::Context;
 use bytes::Bytes;
-use client::{Client, Error, SparseFile};
+use client::{Client, Error, types::SparseFile};
 use futures::{StreamExt, TryStreamExt, stream::BoxStream};
 use gateway::resolve::{self, IndirectKind, ResolveError};
 use model::{AccountName, ContainerName, ErrorKind, ObjectEntry};
