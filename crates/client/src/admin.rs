@@ -41,14 +41,14 @@ pub use diagnosis::{
     WorkerHealth, advice,
 };
 pub use model::{
-    AccessKey as AccessKeyInfo, AccessKeyDetails, Administrative, Change, ChangesQuery, Claim,
-    Class, ClusterId, ClusterMap, Comparison, FailureReason, Failures, Garbage, Job, JobCounts,
-    JobId, JobKind, KmsKey, Liveness, Location, MAX_ACCESS_KEYS, MAX_USAGE_ROWS, Member,
-    MemberReport, MembersReport, MoveReport, MoveSettings, MoveStage, Node, NodeId, Partition,
-    PartitionId, PartitionTable, Pass, PauseReason, Peer, Policy, Remains,
-    ReplicaStatus as ReplicaInfo, ReplicationFailure, ReplicationMode, ReplicationRule,
-    ReplicationStatus, Role, SYSTEM_ACCOUNT, SetId, SetReport, SetsReport, Slot, SmallObjects,
-    SmallPlace, SpaceForecast, SpaceMeasurement, SpaceReport, SpaceTerm, Suspension, TokenKind,
-    UsageReport, User, UserDetails, Volume, VolumeId, Worker, WorkerChange, WorkerSetting, iam,
+    AccessKey, Administrative, Change, ChangesQuery, Claim, Class, ClusterId, ClusterMap,
+    Comparison, FailureReason, Failures, Garbage, Job, JobCounts, JobId, JobKind, KmsKey, Liveness,
+    Location, MAX_ACCESS_KEYS, MAX_USAGE_ROWS, Member, MemberReport, MembersReport, MoveReport,
+    MoveSettings, MoveStage, Node, NodeId, Partition, PartitionId, PartitionTable, Pass,
+    PauseReason, Peer, Policy, Remains, ReplicaStatus as ReplicaInfo, ReplicationFailure,
+    ReplicationMode, ReplicationRule, ReplicationStatus, Role, SYSTEM_ACCOUNT, SetId, SetReport,
+    SetsReport, Slot, SmallObjects, SmallPlace, SpaceForecast, SpaceMeasurement, SpaceReport,
+    SpaceTerm, Suspension, TokenKind, UsageReport, User, Volume, VolumeId, Worker, WorkerChange,
+    WorkerSetting, iam,
 };
 pub use transport::SealingKey;

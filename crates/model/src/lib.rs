@@ -37,10 +37,10 @@ pub mod units;
 
 pub use action::Action;
 pub use auth::access_key::{
-    AccessKey, AccessKeyDetails, AccessKeyId, MAX_ACCESS_KEYS, MAX_REPORTED_KEYS, Sealed, SecretKey,
+    AccessKey, AccessKeyId, MAX_ACCESS_KEYS, MAX_REPORTED_KEYS, Sealed, SecretKey,
 };
 pub use auth::kms_key::{KmsKey, KmsKeyRef};
-pub use auth::suspension::{AccountDetails, Suspension, UserDetails};
+pub use auth::suspension::Suspension;
 pub use auth::token::TokenKind;
 pub use auth::user::{KeyHash, Right, Role, User, UserKey, UserName};
 pub use backoff::Backoff;

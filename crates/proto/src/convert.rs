@@ -106,10 +106,8 @@ pub fn properties_to(properties: Properties) -> Vec<v1::Property> {
 }
 
 convert!(Account <=> v1::Account {
-    name, containers, objects, bytes, live_objects, live_bytes, created,
+    name, containers, objects, bytes, live_objects, live_bytes, created, suspended,
     properties: (properties_from, properties_to),
-} message_only {
-    suspended: false,
 });
 
 convert!(ContainerEntry <=> v1::ContainerEntry {

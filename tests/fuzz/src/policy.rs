@@ -38,7 +38,7 @@ fn check_bucket_policy(policy: Policy) {
 
 fn caller(user: &str, role: Role, policy: Option<&str>) -> S3Caller {
     let (id, user, policy) = (constant("access"), constant(user), policy.map(str::to_owned));
-    S3Caller::signed(&AccessKey { id, user, created: 0, enabled: true, policy }, role)
+    S3Caller::signed(&AccessKey::new(id, user, policy), role)
 }
 
 fn is_allowed(caller: &S3Caller, operation: Operation, settings: &BucketSettings) -> bool {

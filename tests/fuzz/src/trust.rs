@@ -56,6 +56,7 @@ fn check_identity(text: &str) {
         revision: 1,
         created: 1,
         changed: 1,
+        suspension: None,
     };
     let mut principal = Principal::of_user(&user);
     principal.policies.push(EffectivePolicy {

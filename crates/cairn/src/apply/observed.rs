@@ -60,7 +60,7 @@ pub struct ObservedBucket {
 impl ObservedState {
     pub async fn read(client: &Client, declarations: &Declarations) -> Result<Self, Error> {
         let users = client.users().list(None).await?;
-        let keys = client.access_keys().list_details(None).await?;
+        let keys = client.access_keys().list(None).await?;
         let created_by_users = keys.iter().filter(|details| details.is_created_by_user);
         let (map, goals) = client.map_and_goals().await?;
         let names = map.policies.iter().map(|policy| &policy.name);
@@ -68,8 +68,8 @@ impl ObservedState {
             forbidden_policies: names.filter(|name| !goals.allows(&map, name)).cloned().collect(),
             storage_policies: map.policies.iter().map(|policy| policy.name.clone()).collect(),
             users: users.into_iter().map(|user| (user.name, user.role)).collect(),
-            keys_created_by_users: created_by_users.map(|details| details.key.id.clone()).collect(),
-            keys: keys.into_iter().map(|details| (details.key.id.clone(), details.key)).collect(),
+            keys_created_by_users: created_by_users.map(|details| details.id.clone()).collect(),
+            keys: keys.into_iter().map(|key| (key.id.clone(), key)).collect(),
             has_iam: client.cluster().features().await?.level >= level::IAM,
             ..Self::default()
         };

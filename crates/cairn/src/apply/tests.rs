@@ -92,7 +92,7 @@ pub(super) fn store(edit: impl FnOnce(&mut Container)) -> ObservedState {
     }
     for (id, created) in [("OLD", 1), ("NEW", 2), ("LATER", 3)] {
         let user = "default:s3-admin".parse().unwrap();
-        let key = AccessKey { id: id.parse().unwrap(), user, created, enabled: true, policy: None };
+        let key = AccessKey { created, ..AccessKey::new(id.parse().unwrap(), user, None) };
         state.keys.insert(key.id.clone(), key);
     }
     state

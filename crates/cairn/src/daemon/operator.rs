@@ -160,8 +160,8 @@ async fn revoke_earlier(
     }
     // Release 0.5 named this operator after the address.
     let former = name_at(address)?;
-    let users = client.users().list_details(None).await?;
-    if users.iter().any(|it| it.user.name == former && it.suspension.is_none()) {
+    let users = client.users().list(None).await?;
+    if users.iter().any(|it| it.name == former && it.suspension.is_none()) {
         client.users().set_suspended(&former, true).await?;
         tracing::warn!("disabled the user {former}, whose password the lost disk had");
     }

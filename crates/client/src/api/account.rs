@@ -10,8 +10,7 @@ use crate::{
 use boxed::boxed;
 use futures::{StreamExt, TryStreamExt, stream, stream::BoxStream};
 use model::{
-    Account, AccountDetails, AccountName, ContainerEntry, ListQuery, Listing, Partition,
-    PartitionId, Properties,
+    Account, AccountName, ContainerEntry, ListQuery, Listing, Partition, PartitionId, Properties,
 };
 use proto::{
     convert::properties_to,
@@ -32,21 +31,11 @@ impl Client {
     /// Returns an account with its usage totals and properties.
     #[boxed]
     pub async fn show_account(&self, account: &AccountName) -> Result<Account, Error> {
-        Ok(self.show_account_details(account).await?.account)
-    }
-
-    /// Like [`Self::show_account`], with the account's suspension.
-    #[boxed]
-    pub async fn show_account_details(
-        &self,
-        account: &AccountName,
-    ) -> Result<AccountDetails, Error> {
         let request = v1::AccountRequest { account: account.to_string() };
         let route = CallRoute::Slot(account.slot());
         let response =
             call!(self.inner.metadata, route, Read, MetadataClient::show_account, request).await?;
-        let suspended = response.suspended;
-        Ok(AccountDetails::new(response.try_into()?, suspended))
+        Ok(response.try_into()?)
     }
 
     /// Changes the properties of an account.

@@ -5,7 +5,7 @@ use crate::{
     rpc::metadata::{DIRECTORY, MetadataRpc, call},
 };
 use boxed::boxed;
-use model::{AccessKey, AccessKeyDetails, AccessKeyId, Sealed, SecretKey, UserName, level};
+use model::{AccessKey, AccessKeyId, Sealed, SecretKey, UserName, level};
 use proto::v1::{
     self,
     keys_client::KeysClient,
@@ -53,7 +53,7 @@ impl AccessKeys {
         secret: &SecretKey,
         policy: Option<String>,
     ) -> Result<AccessKey, Error> {
-        Ok(self.create_with_expiry(user, id, secret, policy, None).await?.key)
+        self.create_with_expiry(user, id, secret, policy, None).await
     }
 
     /// Like [`Self::create`], for a key that stops working at `expires`, in seconds since 1970. So do its sessions and
@@ -66,7 +66,7 @@ impl AccessKeys {
         secret: &SecretKey,
         policy: Option<String>,
         expires: Option<u64>,
-    ) -> Result<AccessKeyDetails, Error> {
+    ) -> Result<AccessKey, Error> {
         let request = v1::CreateAccessKeyRequest {
             request_id: self.metadata.request_id(),
             id: id.to_string(),
@@ -82,16 +82,7 @@ impl AccessKeys {
     /// Lists the keys of one user, or all keys visible to the caller, sorted by user and ID.
     #[boxed]
     pub async fn list(&self, user: Option<&UserName>) -> Result<Vec<AccessKey>, Error> {
-        Ok(self.list_details(user).await?.into_iter().map(|details| details.key).collect())
-    }
-
-    /// Like [`Self::list`], with each key's expiry.
-    #[boxed]
-    pub async fn list_details(
-        &self,
-        user: Option<&UserName>,
-    ) -> Result<Vec<AccessKeyDetails>, Error> {
-        let mut keys: Vec<AccessKeyDetails> = Vec::new();
+        let mut keys: Vec<AccessKey> = Vec::new();
         loop {
             let request = v1::ListAccessKeysRequest {
                 user: user.map(ToString::to_string),
@@ -252,24 +243,13 @@ impl AccessKeys {
         id: &AccessKeyId,
         master: &SealingKey,
     ) -> Result<Option<(AccessKey, SecretKey)>, Error> {
-        Ok(self.open_details(id, master).await?.map(|(details, secret)| (details.key, secret)))
-    }
-
-    /// Like [`Self::open`], with the key's expiry.
-    #[doc(hidden)]
-    #[boxed]
-    pub async fn open_details(
-        &self,
-        id: &AccessKeyId,
-        master: &SealingKey,
-    ) -> Result<Option<(AccessKeyDetails, SecretKey)>, Error> {
         let request = v1::FindAccessKeyRequest { id: id.to_string() };
         let response =
             call!(self.metadata, DIRECTORY, Read, KeysClient::find_access_key, request).await?;
-        let Some(details) = response.key.map(AccessKeyDetails::try_from).transpose()? else {
+        let Some(details) = response.key.map(AccessKey::try_from).transpose()? else {
             return Ok(None);
         };
-        let secret = master.open_secret(id, &details.key.user, &Sealed(response.sealed_secret));
+        let secret = master.open_secret(id, &details.user, &Sealed(response.sealed_secret));
         if secret.is_none() {
             tracing::warn!(%id, "an access key is encrypted with a master key that was lost: delete the key and \
              create a new one");

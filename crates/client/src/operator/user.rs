@@ -8,7 +8,7 @@ use crate::{
     },
 };
 use boxed::boxed;
-use model::{AccountName, Role, User, UserDetails, UserKey, UserName, iam::Protocol};
+use model::{AccountName, Role, User, UserKey, UserName, iam::Protocol};
 use proto::{
     convert::role_to,
     v1::{self, users_client::UsersClient},
@@ -115,12 +115,6 @@ impl Users {
     /// Returns a user.
     #[boxed]
     pub async fn show(&self, user: &UserName) -> Result<User, Error> {
-        Ok(self.show_details(user).await?.user)
-    }
-
-    /// Like [`Self::show`], with the user's suspension.
-    #[boxed]
-    pub async fn show_details(&self, user: &UserName) -> Result<UserDetails, Error> {
         let request = v1::UserRequest { name: user.to_string() };
         let user = call!(self.metadata, DIRECTORY, Read, UsersClient::show_user, request).await?;
         Ok(user.try_into()?)
@@ -129,18 +123,9 @@ impl Users {
     /// Lists the users of one account, or all users: those without an account first, then by account and name.
     #[boxed]
     pub async fn list(&self, account: Option<&AccountName>) -> Result<Vec<User>, Error> {
-        Ok(self.list_details(account).await?.into_iter().map(|details| details.user).collect())
-    }
-
-    /// Like [`Self::list`], with each user's suspension.
-    #[boxed]
-    pub async fn list_details(
-        &self,
-        account: Option<&AccountName>,
-    ) -> Result<Vec<UserDetails>, Error> {
-        let mut users: Vec<UserDetails> = Vec::new();
+        let mut users: Vec<User> = Vec::new();
         loop {
-            let after = users.last().map(|last| &last.user.name);
+            let after = users.last().map(|last| &last.name);
             let (page, has_more) = self.list_page(account, after, PAGE_SIZE).await?;
             users.extend(page);
             if !has_more {
@@ -149,14 +134,14 @@ impl Users {
         }
     }
 
-    /// Lists up to `limit` users after a name, in the order of [`Self::list_details`], and returns whether more follow.
+    /// Lists up to `limit` users after a name, in the order of [`Self::list`], and returns whether more follow.
     #[boxed]
     pub async fn list_page(
         &self,
         account: Option<&AccountName>,
         after: Option<&UserName>,
         limit: u32,
-    ) -> Result<(Vec<UserDetails>, bool), Error> {
+    ) -> Result<(Vec<User>, bool), Error> {
         let request = v1::ListUsersRequest {
             account: account.map(ToString::to_string),
             after: after.map(ToString::to_string),
@@ -164,7 +149,7 @@ impl Users {
         };
         let page = call!(self.metadata, DIRECTORY, Read, UsersClient::list_users, request).await?;
         let has_more = page.truncated && !page.users.is_empty();
-        let users = page.users.into_iter().map(UserDetails::try_from).collect::<Result<_, _>>()?;
+        let users = page.users.into_iter().map(User::try_from).collect::<Result<_, _>>()?;
         Ok((users, has_more))
     }
 

@@ -91,7 +91,7 @@ async fn identify_user(
 /// and an operator could lift any restriction of the key.
 pub fn operator_of(gateway: &Gateway, key: &CachedAccessKey) -> Option<UserName> {
     let pair = gateway.config.operator_pair.as_ref()?.lock().clone();
-    let is_pair = key.details.key.id == pair.access_key && key.has_secret(&pair.secret);
-    let is_restricted = key.details.key.policy.is_some() || key.details.expires.is_some();
+    let is_pair = key.details.id == pair.access_key && key.has_secret(&pair.secret);
+    let is_restricted = key.details.policy.is_some() || key.details.expires.is_some();
     (is_pair && !is_restricted).then_some(pair.operator)
 }

@@ -209,7 +209,7 @@ impl IamAccess<'_> {
         let mut names = vec![own_name];
         if let Some(id) = key_id {
             let Some(key) = self.gateway.access_key(id).await? else { return Ok(true) };
-            names.push(IdentityName::of_user(&key.details.key.user));
+            names.push(IdentityName::of_user(&key.details.user));
         }
         for name in names {
             let Some(principal) = self.gateway.principal(&name).await? else { return Ok(true) };

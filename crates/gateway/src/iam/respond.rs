@@ -103,8 +103,8 @@ impl IamAccess<'_> {
         xml: &mut XmlWriter,
     ) -> Result<()> {
         if let Some(key) = self.gateway.access_key(id).await?
-            && key.details.key.user.account() == Some(self.account)
-            && let Some(user) = self.get(User, key.details.key.user.user()).await?
+            && key.details.user.account() == Some(self.account)
+            && let Some(user) = self.get(User, key.details.user.user()).await?
             && (self.allows(action, Some(&user)) || self.allows(action, None))
         {
             self.authorize(action, Some(&user))?;

@@ -230,7 +230,7 @@ impl Gateway {
     ) -> Result<Option<Arc<CachedAccessKey>>, Error> {
         let master = self.master_key().await?;
         let start = self.caches.access_keys.begin().earlier_by(self.lookup_age);
-        let value = Box::pin(self.client.access_keys().open_details(id, master)).await?;
+        let value = Box::pin(self.client.access_keys().open(id, master)).await?;
         let value =
             value.map(|(details, secret)| Arc::new(CachedAccessKey::new(details, secret, master)));
         self.caches.access_keys.update(start, id.clone(), value.clone());

@@ -105,7 +105,7 @@ impl Gateway {
     ) -> Result<Option<S3Caller>, Error> {
         let Some(user) = self.user_of_key(key).await? else { return Ok(None) };
         self.key_uses.note(&key.details, self.env.now_seconds());
-        self.set_signer(user, Some(&key.details.key), None, None).map(Some)
+        self.set_signer(user, Some(&key.details), None, None).map(Some)
     }
 
     /// The user of a key, unless the key or the user cannot be used.
@@ -118,7 +118,7 @@ impl Gateway {
         let Some(reason) = key.details.denial(self.env.now_seconds()).or(suspension) else {
             return Ok(Some(user));
         };
-        self.note_invalid_credential(reason, Some(key.details.key.user.clone()));
+        self.note_invalid_credential(reason, Some(key.details.user.clone()));
         Ok(None)
     }
 
@@ -165,7 +165,7 @@ impl Gateway {
         };
         // Neither a new secret nor a later key with the same id keeps the sessions of the former one.
         let is_parent = |key: &Arc<CachedAccessKey>| {
-            key.details.key.created / 1_000_000 <= session.issued
+            key.details.created / 1_000_000 <= session.issued
                 && session.parent_secret().is_none_or(|secret| secret == key.fingerprint)
         };
         let mut key = self.caches.access_keys.get(id).filter(is_parent);
@@ -181,7 +181,7 @@ impl Gateway {
         }
         self.key_uses.note(&key.details, self.env.now_seconds());
         let requester = (session.principal.kind == IdentityKind::Role).then_some(user);
-        self.set_signer(principal, Some(&key.details.key), of_caller, requester).map(Some)
+        self.set_signer(principal, Some(&key.details), of_caller, requester).map(Some)
     }
 
     /// Whether the record of a share link exists. Misses are not cached.

@@ -73,7 +73,7 @@ pub async fn verify(
             .ok_or_else(|| reject_unknown(unknown_key()))?;
         let unknown = || reject(unknown_key());
         if let Some(reason) = key.details.denial(gateway.env.now_seconds()) {
-            gateway.note_invalid_credential(reason, Some(key.details.key.user.clone()));
+            gateway.note_invalid_credential(reason, Some(key.details.user.clone()));
             return Err(unknown().into());
         }
         let chain = signature.verify_with(&key.verifier).map_err(reject)?;

@@ -65,14 +65,14 @@ impl SessionRequest {
         let key = gateway
             .access_key(id)
             .await?
-            .filter(|key| Some(&key.details.key.user) == context.caller.user());
+            .filter(|key| Some(&key.details.user) == context.caller.user());
         let key = key.ok_or_else(|| self.deny("the access key was deleted"))?;
         let keys = ClusterAccess::of_gateway(gateway).client().access_keys();
         if !keys
-            .list(Some(&key.details.key.user))
+            .list(Some(&key.details.user))
             .await?
             .iter()
-            .any(|stored| stored.id == *id && stored.created == key.details.key.created)
+            .any(|stored| stored.id == *id && stored.created == key.details.created)
         {
             return Err(self.deny("the access key was deleted"));
         }
@@ -87,7 +87,7 @@ impl SessionRequest {
         if let Some(suspension) = user.identity.suspension {
             return Err(self.deny(suspension.reason()));
         }
-        let session = self.session(&principal, key.details.key.user.to_string(), context.now)?;
+        let session = self.session(&principal, key.details.user.to_string(), context.now)?;
         Ok(with_parent(session, &key, &user))
     }
 
@@ -191,10 +191,10 @@ impl SessionRequest {
 /// Makes a session end with the access key of `user` that has requested it.
 pub fn with_parent(mut session: Session, key: &CachedAccessKey, user: &ParsedPrincipal) -> Session {
     session.expires = session.expires.min(key.details.expires.unwrap_or(u64::MAX));
-    session.parent_key = Some(key.details.key.id.clone());
+    session.parent_key = Some(key.details.id.clone());
     session.parent_generation = user.identity.session_generation;
     // A session that seems older than its key is invalid.
-    session.issued = session.issued.max(s3::time::seconds(key.details.key.created));
+    session.issued = session.issued.max(s3::time::seconds(key.details.created));
     session.set_parent_secret(&key.fingerprint);
     session
 }

@@ -8,8 +8,8 @@ use crate::rights::policy::ALLOWS_NOTHING;
 use boxed::boxed;
 use client::{Client, Error};
 use model::{
-    AccessKey, AccessKeyDetails, AccessKeyId, AccountName, ErrorKind, Identity, IdentityKind,
-    IdentityName, Role, Subject, UserName,
+    AccessKey, AccessKeyId, AccountName, ErrorKind, Identity, IdentityKind, IdentityName, Role,
+    Subject, UserName,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -60,7 +60,7 @@ impl Users {
         // A key must be off before the policies that would give it more are stored.
         let usable = self.keys.iter().filter(|key| key.is_enabled()).map(|key| &key.id);
         let mut disabled = target.disable_keys_except(&usable.collect()).await?;
-        let stored_keys = client.access_keys().list_details(None).await?;
+        let stored_keys = client.access_keys().list(None).await?;
         self.store_identities(&target, &mut tally).await?;
         let imported = self.store_keys(&target, &stored_keys, &mut tally).await?;
         disabled.extend(target.disable_keys_except(&imported).await?);
@@ -93,10 +93,10 @@ impl Users {
     async fn store_keys(
         &self,
         target: &Target<'_>,
-        stored_keys: &[AccessKeyDetails],
+        stored_keys: &[AccessKey],
         tally: &mut Tally,
     ) -> Result<BTreeSet<&AccessKeyId>, Error> {
-        let stored_keys = BTreeMap::from_iter(stored_keys.iter().map(|it| (&it.key.id, it)));
+        let stored_keys = BTreeMap::from_iter(stored_keys.iter().map(|it| (&it.id, it)));
         let mut imported = BTreeSet::new();
         for key in &self.keys {
             if let Err(difference) = tally.require(IdentityKind::User, &key.user) {
@@ -113,7 +113,7 @@ impl Users {
             let outcome = as_difference(result)?;
             if outcome.is_ok() {
                 imported.insert(&key.id);
-                let was_disabled = stored.is_some_and(|stored| !stored.key.enabled);
+                let was_disabled = stored.is_some_and(|stored| !stored.enabled);
                 if was_disabled && key.is_enabled() && !is_root {
                     tally.report.notes.push(format!("enabled access key {}", key.id));
                 }
@@ -208,14 +208,14 @@ impl<'a> Target<'a> {
         Ok(())
     }
 
-    async fn store_key(&self, key: &Key, stored: Option<&AccessKeyDetails>) -> Result<(), Error> {
+    async fn store_key(&self, key: &Key, stored: Option<&AccessKey>) -> Result<(), Error> {
         let Key { id, secret, limits: KeyLimits { policy, expires }, .. } = key;
         let enabled = key.is_enabled();
         let keys = self.client.access_keys();
         let user = UserName::new(Some(self.account.clone()), &key.user)?;
         let stored = match stored {
-            Some(stored) if stored.key.user != user => {
-                return Err(taken(format!("user {} has a key with this id", stored.key.user)));
+            Some(stored) if stored.user != user => {
+                return Err(taken(format!("user {} has a key with this id", stored.user)));
             }
             Some(stored) => stored.clone(),
             None => {
@@ -229,7 +229,7 @@ impl<'a> Target<'a> {
         }
         if stored.expires != *expires {
             keys.update_with_expiry(id, Some(enabled), Some(policy.clone()), *expires).await?;
-        } else if stored.key.enabled != enabled || stored.key.policy != *policy {
+        } else if stored.enabled != enabled || stored.policy != *policy {
             keys.update(id, Some(enabled), Some(policy.clone())).await?;
         }
         Ok(())
@@ -247,12 +247,12 @@ impl<'a> Target<'a> {
     async fn store_root_key(
         &self,
         key: &Key,
-        stored: Option<&AccessKeyDetails>,
+        stored: Option<&AccessKey>,
         rules: &str,
         notes: &mut Vec<String>,
     ) -> Result<(), Error> {
         let user = match stored {
-            Some(own) if self.is_admin_key(key, &own.key).await? => own.key.user.clone(),
+            Some(own) if self.is_admin_key(key, own).await? => own.user.clone(),
             _ => {
                 self.store_key(key, stored).await?;
                 UserName::new(Some(self.account.clone()), &key.user)?

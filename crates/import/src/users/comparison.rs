@@ -194,13 +194,11 @@ pub fn at_cairn(
     let account: AccountName = "account".parse()?;
     let mut identity = user.clone();
     identity.name.account = Some(account.clone());
-    let key = AccessKey {
-        id: id.clone(),
-        user: UserName::new(Some(account.clone()), &user.name.name)?,
-        created: 0,
-        enabled: true,
-        policy: key_policy.map(str::to_owned),
-    };
+    let key = AccessKey::new(
+        id.clone(),
+        UserName::new(Some(account.clone()), &user.name.name)?,
+        key_policy.map(str::to_owned),
+    );
     let principal = Principal {
         identity,
         base_role,

@@ -88,7 +88,7 @@ impl Node {
             return Ok(None);
         };
         let works = claim.has_secret(&sealed) && details.denial(self.time() / 1_000_000).is_none();
-        Ok(works.then_some(details.key))
+        Ok(works.then_some(details))
     }
 
     /// The timestamp for new ids in a partition with this log time.

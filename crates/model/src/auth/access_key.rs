@@ -39,14 +39,6 @@ pub struct AccessKey {
     pub enabled: bool,
     /// An IAM policy that restricts the user's rights when this key is used.
     pub policy: Option<String>,
-}
-
-/// An access key with its expiry, its origin and its last use.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct AccessKeyDetails {
-    /// The key.
-    pub key: AccessKey,
     /// When the key stops working, in seconds since 1970.
     pub expires: Option<u64>,
     /// Whether the key's user created it, and so chose its ID. False for keys from before feature level 13.
@@ -56,10 +48,19 @@ pub struct AccessKeyDetails {
     pub last_used: Option<u64>,
 }
 
-impl AccessKeyDetails {
-    /// The details of an operator's key that never expires.
-    pub fn new(key: AccessKey) -> Self {
-        Self { key, expires: None, is_created_by_user: false, last_used: None }
+impl AccessKey {
+    /// An operator's key that is enabled and never expires.
+    pub fn new(id: AccessKeyId, user: UserName, policy: Option<String>) -> Self {
+        Self {
+            id,
+            user,
+            created: 0,
+            enabled: true,
+            policy,
+            expires: None,
+            is_created_by_user: false,
+            last_used: None,
+        }
     }
 
     /// Whether a use at `now`, in seconds since 1970, should be recorded. A date from a fast clock is replaced too.
@@ -78,7 +79,7 @@ impl AccessKeyDetails {
         if self.has_expired(now) {
             return Some("the access key has expired");
         }
-        (!self.key.enabled).then_some("the access key is disabled")
+        (!self.enabled).then_some("the access key is disabled")
     }
 }
 

@@ -1,6 +1,6 @@
 //! Suspensions, with which an operator locks out a user or a whole account.
 
-use crate::{Account, Error, User, error_condition};
+use crate::{Error, error_condition};
 use serde::{Deserialize, Serialize};
 
 /// Why a user or IAM role is locked out.
@@ -12,27 +12,6 @@ pub enum Suspension {
     User,
     /// The account is suspended.
     Account,
-}
-
-/// A user with its suspension.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct UserDetails {
-    /// The user.
-    pub user: User,
-    /// Why the user is locked out, if it is.
-    pub suspension: Option<Suspension>,
-}
-
-/// An account with its suspension.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub struct AccountDetails {
-    /// The account.
-    #[serde(flatten)]
-    pub account: Account,
-    /// Whether the account is suspended.
-    pub suspended: bool,
 }
 
 impl Suspension {
@@ -50,19 +29,5 @@ impl Suspension {
             Self::User => error_condition::user_suspended(),
             Self::Account => error_condition::account_suspended(),
         }
-    }
-}
-
-impl UserDetails {
-    /// Combines a user and its suspension.
-    pub fn new(user: User, suspension: Option<Suspension>) -> Self {
-        Self { user, suspension }
-    }
-}
-
-impl AccountDetails {
-    /// Combines an account and its suspension.
-    pub fn new(account: Account, suspended: bool) -> Self {
-        Self { account, suspended }
     }
 }

@@ -1,6 +1,6 @@
 //! Users, their roles and their keys.
 
-use crate::{AccountName, Error, ErrorKind, Subject};
+use crate::{AccountName, Error, ErrorKind, Subject, Suspension};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::{fmt, str::FromStr, sync::Arc};
 
@@ -250,6 +250,8 @@ pub struct User {
     pub created: u64,
     /// When key or role last changed, in microseconds since 1970.
     pub changed: u64,
+    /// Why the user is locked out, if it is.
+    pub suspension: Option<Suspension>,
 }
 
 /// A user's key (password). Never printed by `Debug`.

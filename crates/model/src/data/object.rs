@@ -28,6 +28,9 @@ pub struct Account {
     pub created: u64,
     /// User properties.
     pub properties: Properties,
+    /// Whether an operator has suspended it.
+    #[serde(default)]
+    pub suspended: bool,
 }
 
 /// A container in its account's listing.

@@ -52,7 +52,8 @@ fn numbers_of_policy_versions_are_not_reused() {
 #[test]
 fn a_session_belongs_to_one_identity_and_generation() {
     let name: UserName = "acme:u".parse().unwrap();
-    let user = User { name, role: Role::Reader, revision: 1, created: 2, changed: 3 };
+    let user =
+        User { name, role: Role::Reader, revision: 1, created: 2, changed: 3, suspension: None };
     let principal = Principal::of_user(&user);
     let mut session = Session {
         principal: principal.identity.name.clone(),

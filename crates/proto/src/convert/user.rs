@@ -2,7 +2,7 @@
 
 use super::missing;
 use crate::v1;
-use model::{Error, Role, Suspension, User, UserDetails};
+use model::{Error, Role, Suspension, User};
 
 /// Decodes a role; `None` if it is unspecified.
 pub fn role_from(role: v1::Role) -> Option<Role> {
@@ -58,6 +58,11 @@ pub(super) fn suspension_from(number: i32) -> Option<Suspension> {
     }
 }
 
+#[allow(clippy::unnecessary_wraps, reason = "`convert!` takes a fallible decoder")]
+fn checked_suspension_from(number: i32) -> Result<Option<Suspension>, Error> {
+    Ok(suspension_from(number))
+}
+
 pub(super) fn suspension_to(suspension: Option<Suspension>) -> i32 {
     i32::from(match suspension {
         None => v1::Suspension::Unspecified,
@@ -66,25 +71,10 @@ pub(super) fn suspension_to(suspension: Option<Suspension>) -> i32 {
     })
 }
 
-impl TryFrom<v1::User> for UserDetails {
-    type Error = Error;
-    fn try_from(m: v1::User) -> Result<Self, Error> {
-        let v1::User { suspension, name: _, role: _, revision: _, created: _, changed: _ } = m;
-        Ok(Self::new(m.try_into()?, suspension_from(suspension)))
-    }
-}
-
-impl From<UserDetails> for v1::User {
-    fn from(UserDetails { user, suspension, .. }: UserDetails) -> Self {
-        Self { suspension: suspension_to(suspension), ..user.into() }
-    }
-}
-
 convert!(User <=> v1::User {
     role: (required_role_from, required_role_to),
+    suspension: (checked_suspension_from, suspension_to),
     name, revision, created, changed,
-} message_only {
-    suspension: suspension_to(None),
 });
 
 #[cfg(test)]
@@ -94,10 +84,14 @@ mod tests {
     #[test]
     fn users_round_trip() {
         for role in Role::ALL {
-            let user =
-                User {
-                    name: "acme:é".parse().unwrap(), role, revision: 1, created: 2, changed: 3
-                };
+            let user = User {
+                name: "acme:é".parse().unwrap(),
+                role,
+                revision: 1,
+                created: 2,
+                changed: 3,
+                suspension: Some(Suspension::User),
+            };
             assert_eq!(User::try_from(v1::User::from(user.clone())).unwrap(), user);
         }
         assert!(User::try_from(v1::User { name: "u".into(), ..Default::default() }).is_err());

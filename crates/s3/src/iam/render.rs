@@ -11,7 +11,7 @@ use crate::{
     time,
     xml::{XmlWriter, lossy},
 };
-use model::{AccessKey, AccessKeyDetails, Identity, IdentityKind, Role, iam::built_in_policy};
+use model::{AccessKey, Identity, IdentityKind, Role, iam::built_in_policy};
 
 /// The longest session of a role that sets none.
 const DEFAULT_SESSION_SECONDS: u32 = 3600;
@@ -75,9 +75,9 @@ pub fn access_key(xml: &mut XmlWriter, key: &AccessKey) {
 }
 
 /// Writes the user and the last use of an access key. Cairn records no service or region.
-pub fn key_last_used(xml: &mut XmlWriter, details: &AccessKeyDetails) {
+pub fn key_last_used(xml: &mut XmlWriter, details: &AccessKey) {
     let last_used = details.last_used.map(|seconds| date(seconds.saturating_mul(1_000_000)));
-    xml.text("UserName", lossy(details.key.user.user()));
+    xml.text("UserName", lossy(details.user.user()));
     xml.element("AccessKeyLastUsed", |xml| {
         xml.optional("LastUsedDate", last_used);
         xml.text("ServiceName", "N/A").text("Region", "N/A");

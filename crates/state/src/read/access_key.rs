@@ -12,8 +12,7 @@ use crate::{
 };
 use kvstore::Read;
 use model::{
-    AccessKey, AccessKeyDetails, AccessKeyId, ContainerId, Encryption, ObjectName, Sealed,
-    UserName, Version,
+    AccessKey, AccessKeyId, ContainerId, Encryption, ObjectName, Sealed, UserName, Version,
 };
 use std::ops::Bound;
 
@@ -30,20 +29,20 @@ pub fn master_key(view: &dyn Read) -> Result<Vec<Sealed>, Failure> {
 pub fn find_access_key(
     view: &dyn Read,
     id: &AccessKeyId,
-) -> Result<Option<(AccessKeyDetails, Sealed)>, Failure> {
+) -> Result<Option<(AccessKey, Sealed)>, Failure> {
     let Some(record) = access_key::read(view, id)? else { return Ok(None) };
-    let mut details = AccessKeyDetails::new(AccessKey {
+    let last_use = kv::get::<access_key::KeyUse>(view, access_key::use_key(id).as_bytes())?;
+    let key = AccessKey {
         id: id.clone(),
         user: record.user,
         created: record.created.as_micros(),
         enabled: record.enabled,
         policy: record.policy,
-    });
-    details.expires = record.expiry.map(|expiry| expiry.at);
-    details.is_created_by_user = record.is_created_by_user;
-    let last_use = kv::get::<access_key::KeyUse>(view, access_key::use_key(id).as_bytes())?;
-    details.last_used = last_use.map(|last_use| last_use.seconds);
-    Ok(Some((details, record.secret)))
+        expires: record.expiry.map(|expiry| expiry.at),
+        is_created_by_user: record.is_created_by_user,
+        last_used: last_use.map(|last_use| last_use.seconds),
+    };
+    Ok(Some((key, record.secret)))
 }
 
 /// A page of the keys of one user or of all users, sorted by user and id, and whether there are more.
@@ -51,7 +50,7 @@ pub fn list_access_keys(
     view: &dyn Read,
     user: Option<&UserName>,
     after: Option<&AccessKey>,
-) -> Result<(Vec<AccessKeyDetails>, bool), Failure> {
+) -> Result<(Vec<AccessKey>, bool), Failure> {
     let prefix = match user {
         Some(user) => access_key::user_prefix(user),
         None => access_key::index(),

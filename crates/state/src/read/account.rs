@@ -35,6 +35,8 @@ pub fn show_account(view: &dyn Read, name: &AccountName) -> Result<Account, Fail
         live_bytes: record.totals.live_bytes,
         created: record.created.as_micros(),
         properties: properties::read(view, &properties::account_key(name))?,
+        // Only the directory knows of suspensions.
+        suspended: false,
     })
 }
 

@@ -63,6 +63,7 @@ fn to_model(view: &dyn Read, name: UserName, record: &UserRecord) -> Result<User
         revision: revision.max(effect.credential_generation),
         created: created.as_micros(),
         changed: changed.as_micros(),
+        suspension: effect.suspension,
     })
 }
 

@@ -44,7 +44,7 @@ fn a_key_belongs_to_one_user_and_is_deleted_with_the_user() {
     partition.apply_ok(Command::DeleteUser { name: "a:u".parse().unwrap() });
     partition.apply_ok(new_key("ONE", "b:u"));
     let (keys, _) = read::list_access_keys(&partition.memory, None, None).unwrap();
-    assert_eq!(keys.iter().map(|key| key.key.id.as_str()).collect::<Vec<_>>(), ["TWO", "ONE"]);
+    assert_eq!(keys.iter().map(|key| key.id.as_str()).collect::<Vec<_>>(), ["TWO", "ONE"]);
 }
 
 #[test]
@@ -110,13 +110,10 @@ fn keys_are_bounded_and_listed_in_pages() {
     assert_eq!(partition.expect_error_kind(new_key("MORE", "a:u")), ErrorKind::Exhausted);
     let list = |user, after| read::list_access_keys(&partition.memory, user, after).unwrap();
     let (first, more) = list(None, None);
-    let (rest, yet_more) = list(None, first.last().map(|last| &last.key));
+    let (rest, yet_more) = list(None, first.last());
     assert_eq!((first.len() + rest.len(), more, yet_more), (3 * MAX_ACCESS_KEYS, true, false));
-    let (own, _) = list(Some(&rest[0].key.user), Some(&first[0].key));
-    assert!(
-        own.iter().all(|own| own.key.user == rest[0].key.user),
-        "regardless of the cursor's user"
-    );
+    let (own, _) = list(Some(&rest[0].user), Some(&first[0]));
+    assert!(own.iter().all(|own| own.user == rest[0].user), "regardless of the cursor's user");
 }
 
 #[test]

@@ -13,7 +13,7 @@ use crate::{
     identity::now_micros,
     output::{Output, Table, printable, time},
 };
-use client::{AccessKeyId, Client, Credentials, SecretKey, UserName, admin::AccessKeyDetails};
+use client::{AccessKeyId, Client, Credentials, SecretKey, UserName, admin::AccessKey};
 use model::level;
 use serde::Serialize;
 use serde_json::json;
@@ -45,8 +45,7 @@ struct AccessKeyView<'a> {
 }
 
 impl<'a> AccessKeyView<'a> {
-    fn of(details: &'a AccessKeyDetails, now: u64) -> Self {
-        let key = &details.key;
+    fn of(key: &'a AccessKey, now: u64) -> Self {
         Self {
             access_key: &key.id,
             secret_key: None,
@@ -54,9 +53,9 @@ impl<'a> AccessKeyView<'a> {
             created: key.created,
             enabled: key.enabled,
             policy: key.policy.as_deref(),
-            expires: details.expires,
-            expired: details.has_expired(now),
-            last_used: details.last_used,
+            expires: key.expires,
+            expired: key.has_expired(now),
+            last_used: key.last_used,
         }
     }
 
@@ -84,7 +83,7 @@ pub async fn run(command: KeyCommand, output: Output) -> anyhow::Result<()> {
             Box::pin(create(&client, args, &command.connection.access, output)).await?;
         }
         KeyAction::List { user } => {
-            let keys = client.access_keys().list_details(user.as_ref()).await?;
+            let keys = client.access_keys().list(user.as_ref()).await?;
             if keys.is_empty()
                 && let Some(user) = &user
                 && let Err(error @ client::Error::NotFound(_)) = client.users().show(user).await

@@ -14,7 +14,7 @@ use crate::{
 };
 use client::Client;
 use futures::{StreamExt, stream};
-use model::{Account, AccountDetails, AccountName, ErrorKind, Properties, Quota, Subject};
+use model::{Account, AccountName, ErrorKind, Properties, Quota, Subject};
 use serde::Serialize;
 use std::{collections::BTreeSet, ffi::OsString};
 
@@ -290,7 +290,7 @@ fn advise_creation(error: client::Error, account: &AccountName) -> client::Error
 }
 
 async fn show(client: &Client, account: &AccountName, output: Output) -> anyhow::Result<()> {
-    output.show(&client.show_account_details(account).await?, text)?;
+    output.show(&client.show_account(account).await?, text)?;
     stale_counts::warn(client, account, output).await;
     Ok(())
 }
@@ -321,8 +321,8 @@ pub fn properties_text(properties: &Properties) -> String {
     properties.iter().map(line).collect()
 }
 
-fn text(AccountDetails { account, suspended, .. }: &AccountDetails) -> String {
-    let state = if *suspended { "suspended" } else { "enabled" };
+fn text(account: &Account) -> String {
+    let state = if account.suspended { "suspended" } else { "enabled" };
     let quota = quota_of(account).map_or("none".to_owned(), words::format_bytes);
     format!(
         "account     {}\nbuckets     {}\nobjects     {} in all versions\n\

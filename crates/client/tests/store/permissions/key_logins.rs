@@ -64,7 +64,7 @@ async fn each_revocation_stops_a_client_that_has_a_token() {
     let client = builder(&cluster, "APPKEY", SECRET).connect().await.unwrap();
     assert_eq!(client.default_account().await.unwrap(), account("acme"));
     show(&client).await.unwrap();
-    assert!(keys.list_details(None).await.unwrap()[0].last_used.is_some());
+    assert!(keys.list(None).await.unwrap()[0].last_used.is_some());
 
     keys.update(&id(), Some(false), None).await.unwrap();
     assert_refused(show(&client).await, "cairn key set APPKEY --enable");

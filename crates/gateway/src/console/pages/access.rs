@@ -19,7 +19,7 @@ use askama::Template;
 use audit::Event;
 use client::{
     AccessKeyId, ErrorKind, SecretKey, UserName,
-    admin::{AccessKeyDetails, AccessKeyInfo, Role, Suspension, UserDetails},
+    admin::{AccessKey, Role, Suspension, User},
 };
 use model::{Action, Right};
 use s3::sts::TemporaryKey;
@@ -57,7 +57,7 @@ struct KeyList {
 }
 
 struct KeyRow {
-    key: AccessKeyInfo,
+    key: AccessKey,
     created: String,
     expires: Option<String>,
     has_expired: bool,
@@ -140,16 +140,16 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         let after = request.optional::<UserName>("after")?;
         let (users, has_more) =
             request.client().users().list_page(None, after.as_ref(), PAGE_SIZE).await?;
-        let row = |UserDetails { user, suspension, .. }: &UserDetails| UserRow {
+        let row = |user: &User| UserRow {
             name: name(&user.name.to_string()),
             link: user_link(&user.name),
             rights: rights(user.role),
-            suspension: suspension.map(suspension_label),
+            suspension: user.suspension.map(suspension_label),
             changed: timestamp(user.changed),
         };
         access.users = Some(users.iter().map(row).collect());
         if has_more && let Some(last) = users.last() {
-            access.next = Some(link("access", &[("after", &last.user.name.to_string())]));
+            access.next = Some(link("access", &[("after", &last.name.to_string())]));
         }
     }
     reply::page(Section::Access, "Access", &access)
@@ -158,14 +158,14 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
 /// Renders a user's access keys, with their buttons.
 pub async fn render_key_list(request: &UserRequest, user: &UserName) -> Result<Markup> {
     let action = |id: &str| link("key", &[("user", &user.to_string()), ("id", id)]);
-    let keys = Box::pin(request.client().access_keys().list_details(Some(user))).await?;
-    let row = |details: AccessKeyDetails| KeyRow {
-        created: timestamp(details.key.created),
-        expires: details.expires.map(timestamp_seconds),
-        last_used: details.last_used.map(timestamp_seconds),
-        has_expired: details.has_expired(request.gateway.env.now_seconds()),
-        action: action(details.key.id.as_str()),
-        key: details.key,
+    let keys = Box::pin(request.client().access_keys().list(Some(user))).await?;
+    let row = |key: AccessKey| KeyRow {
+        created: timestamp(key.created),
+        expires: key.expires.map(timestamp_seconds),
+        last_used: key.last_used.map(timestamp_seconds),
+        has_expired: key.has_expired(request.gateway.env.now_seconds()),
+        action: action(key.id.as_str()),
+        key,
     };
     Ok(Markup::of(&KeyList {
         create: action(""),

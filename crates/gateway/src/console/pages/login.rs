@@ -100,7 +100,7 @@ pub async fn log_in(request: &ConsoleRequest) -> HandlerResult {
     let holder = with_timeout(async {
         let gateway = &request.gateway;
         let result = if let Some((key, secret)) = Box::pin(declared_key(request)).await? {
-            let admitted = gateway.admit_console_key(&key.details.key, &secret).await;
+            let admitted = gateway.admit_console_key(&key.details, &secret).await;
             admitted.map(|()| Holder::AccessKey(key))
         } else {
             let name = request.text("user").trim().parse::<UserName>();
@@ -145,7 +145,7 @@ async fn declared_key(
     let Ok(secret) = request.text("key").trim().parse::<SecretKey>() else { return Ok(None) };
     // A password must work without access keys, as when their master key is lost.
     let Ok(Some(key)) = gateway.access_key_uncached(&id).await else { return Ok(None) };
-    if key.details.key.user.to_string() != DECLARED_USER {
+    if key.details.user.to_string() != DECLARED_USER {
         return Ok(None);
     }
     let system = gateway.account_uncached(&SYSTEM_ACCOUNT.parse()?).await?;
@@ -181,7 +181,7 @@ async fn operator_of_key(
         gateway.audit(Event {
             action: "cairn:Login",
             user: Some(&name),
-            key: Some(key.details.key.id.as_str()),
+            key: Some(key.details.id.as_str()),
             reason: Some("console_key_is_operator is set"),
             ..Event::default()
         });
@@ -195,7 +195,7 @@ async fn user_of_access_key(request: &ConsoleRequest, name: &UserName) -> Option
     let id = name.to_string().parse().ok()?;
     let key = request.gateway.access_key(&id).await.ok()??;
     let is_user = request.gateway.user_uncached(name).await.ok()?.is_some();
-    (key.details.key.enabled && !is_user).then(|| key.details.key.user.clone())
+    (key.details.enabled && !is_user).then(|| key.details.user.clone())
 }
 
 /// The page of a login URL. The code is in the URL's fragment, so it is sent only when the button is pressed.

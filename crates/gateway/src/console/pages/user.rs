@@ -12,10 +12,7 @@ use crate::console::{
     request::UserRequest,
 };
 use askama::Template;
-use client::{
-    UserKey, UserName,
-    admin::{Role, UserDetails},
-};
+use client::{UserKey, UserName, admin::Role};
 
 #[derive(Template)]
 #[template(path = "user.html")]
@@ -40,8 +37,7 @@ struct NewPasswordPage<'a> {
 
 /// Renders the page.
 pub async fn show(request: &UserRequest) -> HandlerResult {
-    let UserDetails { user, suspension, .. } =
-        Box::pin(request.client().users().show_details(&request.required("user")?)).await?;
+    let user = Box::pin(request.client().users().show(&request.required("user")?)).await?;
     let page = UserPage {
         name: name(&user.name.to_string()),
         action: user_link(&user.name),
@@ -50,7 +46,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
             .into_iter()
             .filter(|(role, _)| user.name.check_role(*role).is_ok())
             .collect(),
-        suspension: suspension.map(suspension_label),
+        suspension: user.suspension.map(suspension_label),
         is_self: user.name == request.user.name,
         keys: render_key_list(request, &user.name).await?,
         links: share::links::render(request, &user.name).await?,

@@ -1,6 +1,6 @@
 //! A cached access key, prepared for verifying many requests.
 
-use client::{SecretKey, admin::AccessKeyDetails};
+use client::{SecretKey, admin::AccessKey};
 use model::IdentityName;
 use s3::signature::SignatureVerifier;
 use transport::SealingKey;
@@ -8,7 +8,7 @@ use transport::SealingKey;
 /// An access key that was looked up.
 pub struct CachedAccessKey {
     /// The key without its secret.
-    pub details: AccessKeyDetails,
+    pub details: AccessKey,
     /// Verifies signatures with the key's secret.
     pub verifier: SignatureVerifier,
     /// The key's user.
@@ -20,12 +20,12 @@ pub struct CachedAccessKey {
 
 impl CachedAccessKey {
     /// Wraps a key and its secret.
-    pub fn new(details: AccessKeyDetails, secret: SecretKey, master: &SealingKey) -> Self {
-        let identity = IdentityName::of_user(&details.key.user);
+    pub fn new(details: AccessKey, secret: SecretKey, master: &SealingKey) -> Self {
+        let identity = IdentityName::of_user(&details.user);
         let secret_hash = blake3::hash(secret.reveal().as_bytes());
         let mut hasher = blake3::Hasher::new_derive_key("cairn fingerprint of a secret key v1");
         hasher.update(master.reveal()).update(secret_hash.as_bytes());
-        hasher.update(&details.key.created.to_be_bytes());
+        hasher.update(&details.created.to_be_bytes());
         let fingerprint = hex::encode(&hasher.finalize().as_bytes()[..12]);
         let verifier = SignatureVerifier::new(secret);
         Self { details, verifier, identity, fingerprint, secret_hash }

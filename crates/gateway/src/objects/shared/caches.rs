@@ -210,9 +210,9 @@ impl LookupCaches {
             policies: Interner::new("policies", policy_memory),
             log_time_ahead: Mutex::default(),
             access_keys: TtlCache::new("access_keys", 8 * MIB, |_, (_, key)| {
-                let policy_bytes = key.details.key.policy.as_ref().map_or(0, String::len);
+                let policy_bytes = key.details.policy.as_ref().map_or(0, String::len);
                 let bytes = size_of::<CachedAccessKey>() + 2 * NAMES_BYTES + policy_bytes;
-                (AccountTag::of_account(key.details.key.user.account()), bytes)
+                (AccountTag::of_account(key.details.user.account()), bytes)
             }),
             key_users: Cache::new("key_users", 4 * MIB, KEY_USER_LIFETIME, |_, user| {
                 (AccountTag::of_account(user.account.as_ref()), NAMES_BYTES)

@@ -1,7 +1,7 @@
 //! The access keys whose use the gateway has yet to report.
 
 use client::Client;
-use model::{AccessKeyDetails, AccessKeyId, ErrorCondition, MAX_REPORTED_KEYS};
+use model::{AccessKey, AccessKeyId, ErrorCondition, MAX_REPORTED_KEYS};
 use parking_lot::Mutex;
 use std::{collections::BTreeSet, time::Duration};
 
@@ -15,13 +15,13 @@ pub struct KeyUses(Mutex<BTreeSet<AccessKeyId>>);
 
 impl KeyUses {
     /// Notes a use at `now`, in seconds since 1970, unless the cluster has recorded a recent one.
-    pub fn note(&self, details: &AccessKeyDetails, now: u64) {
+    pub fn note(&self, details: &AccessKey, now: u64) {
         if !details.is_use_due(now) {
             return;
         }
         let mut unreported = self.0.lock();
         if unreported.len() < MAX_UNREPORTED_KEYS {
-            unreported.insert(details.key.id.clone());
+            unreported.insert(details.id.clone());
         }
     }
 

@@ -140,9 +140,8 @@ impl Passes {
         if names.len() > MAX_BUCKETS {
             return Err(Problem(format!("a mirrored account can have {MAX_BUCKETS} buckets")));
         }
-        let details = job.client.show_account_details(&job.mirror.account).await?;
-        let is_changed = swift_grants::without_record(details.account.properties)
-            != self.sent_properties
+        let details = job.client.show_account(&job.mirror.account).await?;
+        let is_changed = swift_grants::without_record(details.properties) != self.sent_properties
             || self.sent_suspension.is_some_and(|sent| sent != details.suspended);
         if is_changed
             || listed.as_ref() != Some(&names)
@@ -216,8 +215,8 @@ impl Passes {
             problems.extend(futures::future::try_join_all(steps).await?.into_iter().flatten());
         }
         self.mirrored = buckets.into_iter().map(|(name, ..)| name).collect();
-        let details = job.client.show_account_details(&job.mirror.account).await?;
-        let stored = details.account.properties;
+        let details = job.client.show_account(&job.mirror.account).await?;
+        let stored = details.properties;
         let properties = swift_grants::without_record(stored.clone());
         let grants = revoked::of_properties(&properties);
         self.sent_properties.clone_from(&properties);

@@ -153,7 +153,7 @@ impl Services {
         };
         let stored = match found {
             Some((details, sealed)) => {
-                self.master_key().await?.open_secret(&id, &details.key.user, &sealed)
+                self.master_key().await?.open_secret(&id, &details.user, &sealed)
             }
             None => None,
         };
@@ -190,7 +190,7 @@ impl Services {
         let Some((mut details, secret)) = access_key else { return Ok(Default::default()) };
         // Gateways of earlier releases know no expiry, so an expired key is shown as disabled.
         if details.has_expired(self.node.time() / 1_000_000) {
-            details.key.enabled = false;
+            details.enabled = false;
         }
         Ok(v1::FindAccessKeyResponse { key: Some(details.into()), sealed_secret: secret.0 })
     }

@@ -12,8 +12,8 @@ use crate::{consensus::partition::RequestError, service::Services};
 use api_rules::cluster_right;
 use kvstore::Read;
 use model::{
-    AccessKeyDetails, AccountName, Action, Error, Identity, IdentityKind, IdentityName, Protocol,
-    Right, Session, Subject,
+    AccessKey, AccountName, Action, Error, Identity, IdentityKind, IdentityName, Protocol, Right,
+    Session, Subject,
     action::{Resource, Service, Verb},
 };
 use proto::v1;
@@ -90,7 +90,6 @@ impl Services {
         if let Some(cause) = key.as_ref().and_then(|key| key.denial(now)) {
             return Ok(denied_because(cause));
         }
-        let key = key.map(|found| found.key);
         if key.is_some() && protocol != Protocol::S3 {
             return Ok(denied_because("access keys work only with S3"));
         }
@@ -135,13 +134,9 @@ fn no_principal(view: &dyn Read, name: &IdentityName) -> Error {
     Error::not_found(Subject::User, format!("there is no {} {name}{hint}", name.kind))
 }
 
-fn find_key(
-    view: &dyn Read,
-    user: &IdentityName,
-    id: &str,
-) -> Result<AccessKeyDetails, RequestError> {
+fn find_key(view: &dyn Read, user: &IdentityName, id: &str) -> Result<AccessKey, RequestError> {
     match read::find_access_key(view, &id.parse()?)? {
-        Some((found, _)) if IdentityName::of_user(&found.key.user) == *user => Ok(found),
+        Some((found, _)) if IdentityName::of_user(&found.user) == *user => Ok(found),
         _ => Err(Error::not_found(Subject::User, format!("{user} has no access key {id}")).into()),
     }
 }

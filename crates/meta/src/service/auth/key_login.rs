@@ -6,8 +6,7 @@ use crate::{
     service::Services,
 };
 use model::{
-    AccessKeyDetails, Error, ErrorKind, Sealed, SecretKey, Subject, UserName, error_condition,
-    level,
+    AccessKey, Error, ErrorKind, Sealed, SecretKey, Subject, UserName, error_condition, level,
 };
 use proto::v1;
 use state::{Failure, read};
@@ -29,10 +28,7 @@ fn rejected(message: impl Into<String>) -> Error {
     Error::new(ErrorKind::Unauthenticated, Subject::User, message)
 }
 
-fn find_key(
-    view: &dyn kvstore::Read,
-    id: &str,
-) -> Result<Option<(AccessKeyDetails, Sealed)>, Failure> {
+fn find_key(view: &dyn kvstore::Read, id: &str) -> Result<Option<(AccessKey, Sealed)>, Failure> {
     let Ok(id) = id.parse() else { return Ok(None) };
     read::find_access_key(view, &id)
 }
@@ -44,7 +40,7 @@ pub(super) fn claimed_key(node: &Node, request: &dyn Any) -> Option<(String, Opt
         None => &request.downcast_ref::<v1::AccessKeyLoginRequest>()?.id,
     };
     match find_key(&*node.directory().local_view(), id) {
-        Ok(Some((details, _secret))) => Some((id.clone(), Some(details.key.user))),
+        Ok(Some((details, _secret))) => Some((id.clone(), Some(details.user))),
         _ => Some((audit::without_secret(id)?, None)),
     }
 }
@@ -92,7 +88,7 @@ impl Services {
         if !seals.is_empty() {
             let master = self.node.keys.gateway.sealing_key().open_master(&seals)?;
             secret = find_key(view, exchange.id)?.and_then(|(details, sealed)| {
-                master.open_secret(&details.key.id, &details.key.user, &sealed)
+                master.open_secret(&details.id, &details.user, &sealed)
             });
         }
         let expected = |secret: &SecretKey| exchange.client_proof(secret);
@@ -129,9 +125,9 @@ impl Services {
         }
         let master = self.master_key().await?;
         let found = find_key(&*view, &message.id)?;
-        let secret = found.as_ref().and_then(|(details, sealed)| {
-            master.open_secret(&details.key.id, &details.key.user, sealed)
-        });
+        let secret = found
+            .as_ref()
+            .and_then(|(details, sealed)| master.open_secret(&details.id, &details.user, sealed));
         let expected = |secret: &SecretKey| login_proof(&message.id, secret, &message.challenge);
         self.check_proof(&message.id, &message.proof, &expected, secret.as_ref(), &call)?;
         count_login("ok");
@@ -147,10 +143,10 @@ impl Services {
             return Err(rejected(text).into());
         }
         let (user, _password) =
-            read::find_user(&*view, &details.key.user)?.ok_or_else(|| rejected(WRONG_KEY))?;
+            read::find_user(&*view, &details.user)?.ok_or_else(|| rejected(WRONG_KEY))?;
         let sequence = applied_sequence(&*view).unwrap_or(0);
-        let claim = KeyClaim::new(details.key.id.clone(), &sealed, sequence);
-        let response = self.issue_token(&*view, user, Some(claim))?;
+        let claim = KeyClaim::new(details.id.clone(), &sealed, sequence);
+        let response = self.issue_token(user, Some(claim))?;
         drop(view);
         // A client logs in again far more often than a use is recorded.
         if details.is_use_due(now) {

@@ -240,19 +240,19 @@ impl RightsCache {
             return Ok(None);
         };
         // A key that is created again with the same ID revives no session.
-        let is_newer_than_session = details.key.created / 1_000_000 > session.issued;
+        let is_newer_than_session = details.created / 1_000_000 > session.issued;
         if details.denial(now).is_some() || is_newer_than_session {
             return Ok(None);
         }
-        let has_expiry = details.expires.is_some();
-        let key = details.key;
+        let key = details;
         let Some(user) = self.principal(node, &IdentityName::of_user(&key.user))? else {
             return Ok(None);
         };
         if user.principal.identity.session_generation > session.parent_generation {
             return Ok(None);
         }
-        let is_limited = has_expiry || user.principal.identity.key_limits.contains_key(&key.id);
+        let is_limited =
+            key.expires.is_some() || user.principal.identity.key_limits.contains_key(&key.id);
         Ok(Some(SessionParent { key, user: user.principal, is_limited }))
     }
 

@@ -179,7 +179,7 @@ fn equivalent_needs(
     };
     let on_key_owner = |key: &str, action: Action| -> Result<_, Failure> {
         match read::find_access_key(view, &key.parse()?)? {
-            Some((found, _)) => on_user(&found.key.user, &[action]),
+            Some((found, _)) => on_user(&found.user, &[action]),
             None => Ok(vec![ServiceNeeds::on_account(None, action)]),
         }
     };

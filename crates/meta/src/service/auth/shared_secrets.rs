@@ -5,9 +5,7 @@ use crate::{
     node::key_checker::{ClientKind, is_chosen},
     service::Services,
 };
-use model::{
-    AccessKeyDetails, Error, ErrorKind, KeyHash, SecretKey, Subject, User, UserKey, UserName,
-};
+use model::{AccessKey, Error, ErrorKind, KeyHash, SecretKey, Subject, User, UserKey, UserName};
 use proto::v1;
 use state::{AccessKeyRef, Command, PutUser, read};
 
@@ -29,7 +27,7 @@ impl Services {
     ) -> Result<(), RequestError> {
         for (details, secret) in self.secret_keys_of(user).await? {
             if is_same(&secret, password) {
-                let id = details.key.id;
+                let id = details.id;
                 return Err(refusal(format!(
                     "this password is the secret key of the access key {id}: choose another one"
                 )));
@@ -67,7 +65,7 @@ impl Services {
         let Some((details, sealed)) = read::find_access_key(&*view, &key.id)? else {
             return Ok(());
         };
-        let name = details.key.user;
+        let name = details.user;
         if key.acting_user.as_ref().is_some_and(|acting_user| *acting_user != name) {
             return Ok(());
         }
@@ -124,7 +122,7 @@ impl Services {
         let mut candidates = Vec::new();
         for (details, secret) in self.secret_keys_of(&name).await? {
             if !details.is_created_by_user {
-                candidates.push((Some(details.key.id.to_string()), secret.reveal().to_owned()));
+                candidates.push((Some(details.id.to_string()), secret.reveal().to_owned()));
             }
         }
         for secret in message.secrets {
@@ -168,7 +166,7 @@ impl Services {
     async fn secret_keys_of(
         &self,
         user: &UserName,
-    ) -> Result<Vec<(AccessKeyDetails, SecretKey)>, RequestError> {
+    ) -> Result<Vec<(AccessKey, SecretKey)>, RequestError> {
         let view = self.node.directory().linearizable_view().await?;
         let Ok(master) = self.sealing_key().open_master(&read::master_key(&*view)?) else {
             return Ok(Vec::new());
@@ -177,8 +175,8 @@ impl Services {
         let (keys, _) = read::list_access_keys(&*view, Some(user), None)?;
         let mut opened = Vec::new();
         for key in keys {
-            if let Some((details, sealed)) = read::find_access_key(&*view, &key.key.id)?
-                && let Some(secret) = master.open_secret(&details.key.id, user, &sealed)
+            if let Some((details, sealed)) = read::find_access_key(&*view, &key.id)?
+                && let Some(secret) = master.open_secret(&details.id, user, &sealed)
             {
                 opened.push((details, secret));
             }

@@ -8,10 +8,9 @@ use crate::{
     node::key_checker::ClientKind,
     service::{Services, compat::predates},
 };
-use kvstore::Read;
 use model::{
     AccountName, Error, ErrorKind, IdentityName, KeyHash, Principal, Protocol, Subject, User,
-    UserDetails, UserKey, UserName, error_condition, level,
+    UserKey, UserName, error_condition, level,
 };
 use proto::{convert::role_from, v1};
 use state::{Command, PutUser};
@@ -52,11 +51,6 @@ pub(crate) fn ignores_policies<T>(request: &Request<T>) -> bool {
     is_daemon(request) && predates(request.metadata(), level::IAM)
 }
 
-fn with_suspension(view: &dyn Read, user: User) -> Result<v1::User, RequestError> {
-    let suspension = state::read::user_suspension(view, &user.name)?;
-    Ok(UserDetails::new(user, suspension).into())
-}
-
 impl Services {
     /// Issues a token to a caller who presents a user's key. An unknown user and a wrong key are indistinguishable.
     pub(crate) async fn login(
@@ -89,17 +83,16 @@ impl Services {
         if !is_verified && self.is_revoked_secret_key(&user.name, &key).await? {
             return Err(rejected().into());
         }
-        self.issue_token(&*view, user, None)
+        self.issue_token(user, None)
     }
 
     /// Issues a token to an authenticated user, unless the user is suspended.
     pub(super) fn issue_token(
         &self,
-        view: &dyn Read,
         user: User,
         access_key: Option<KeyClaim>,
     ) -> Result<v1::LoginResponse, RequestError> {
-        if let Some(suspension) = state::read::user_suspension(view, &user.name)? {
+        if let Some(suspension) = user.suspension {
             return Err(suspension.login_error().into());
         }
         let lifetime = self.node.config.token_lifetime;
@@ -220,7 +213,7 @@ impl Services {
         let record = state::read::find_user(&*view, &name)?;
         let not_found = || Error::not_found(Subject::User, format!("there is no user {name}"));
         let (user, _key_hash) = record.ok_or_else(not_found)?;
-        with_suspension(&*view, user)
+        Ok(user.into())
     }
 
     pub(crate) async fn list_users(
@@ -233,10 +226,7 @@ impl Services {
         let view = self.node.directory().linearizable_view().await?;
         let (users, truncated) =
             state::read::list_users(&*view, account.as_ref(), after.as_ref(), limit)?;
-        let users = users
-            .into_iter()
-            .map(|user| with_suspension(&*view, user))
-            .collect::<Result<_, _>>()?;
+        let users = users.into_iter().map(Into::into).collect();
         Ok(v1::ListUsersResponse { users, truncated })
     }
 

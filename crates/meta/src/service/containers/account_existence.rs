@@ -65,6 +65,7 @@ impl Services {
             live_bytes: 0,
             created: partition_created.map_or(0, Date::as_micros),
             properties: Properties::new(),
+            suspended: false,
         })
     }
 

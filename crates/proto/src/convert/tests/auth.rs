@@ -1,6 +1,6 @@
 use super::{assert_invalid, round_trip, round_trip_except};
 use crate::v1::{self, identity};
-use model::{AccessKey, AccessKeyDetails, Identity, KmsKey, Principal, User, UserDetails};
+use model::{AccessKey, Identity, KmsKey, Principal, User};
 
 fn identity() -> v1::Identity {
     let key_limits = identity::Limits { requests: Some(8), bytes: Some(9), transfers: Some(10) };
@@ -44,8 +44,7 @@ fn users_round_trip() {
         revision: 13,
         suspension: v1::Suspension::Account.into(),
     };
-    round_trip::<UserDetails, _>(user.clone());
-    round_trip::<User, _>(v1::User { suspension: 0, ..user.clone() });
+    round_trip::<User, _>(user.clone());
     assert_invalid(User::try_from(v1::User { role: 99, ..user }), "the message has no role");
 }
 
@@ -61,13 +60,7 @@ fn access_keys_round_trip() {
         is_created_by_user: true,
         last_used: Some(3),
     };
-    round_trip::<AccessKeyDetails, _>(key.clone());
-    round_trip::<AccessKey, _>(v1::AccessKey {
-        expires: None,
-        is_created_by_user: false,
-        last_used: None,
-        ..key
-    });
+    round_trip::<AccessKey, _>(key);
 }
 
 #[test]

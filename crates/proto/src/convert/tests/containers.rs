@@ -23,7 +23,7 @@ fn accounts_and_claims_round_trip() {
         properties: vec![property("k", "v")],
         live_objects: 5,
         live_bytes: 6,
-        suspended: false,
+        suspended: true,
     });
     round_trip::<Claim, _>(v1::Claim { account: "acme".into(), time: 1 });
 }

@@ -89,7 +89,7 @@ pub(super) fn in_session(principal: &model::Principal, policy: Option<&str>) -> 
 pub(super) fn with_key(principal: &model::Principal, policy: &str) -> S3Caller {
     let (id, user) = ("KEY".parse().unwrap(), principal.user_name().unwrap());
     let policy = Some(policy_json(&rule(policy)));
-    S3Caller::new(principal, Some(&AccessKey { id, user, created: 0, enabled: true, policy }), None)
+    S3Caller::new(principal, Some(&AccessKey::new(id, user, policy)), None)
 }
 
 pub(super) fn number(account: &str) -> String {
@@ -156,13 +156,7 @@ fn a_key_for_one_bucket_reaches_no_other_and_destroys_no_version() {
     for access in [BucketAccess::Read, BucketAccess::ReadWrite] {
         let policy = bucket_key_policy(&"b".parse().unwrap(), access).unwrap();
         Policy::check_identity(&policy).unwrap();
-        let key = AccessKey {
-            id: "KEY".parse().unwrap(),
-            user: admin.user_name().unwrap(),
-            created: 0,
-            enabled: true,
-            policy: Some(policy),
-        };
+        let key = AccessKey::new("KEY".parse().unwrap(), admin.user_name().unwrap(), Some(policy));
         let caller = S3Caller::new(&admin, Some(&key), None);
         let may = |action, bucket, key| Call { action, bucket, key, ..READ }.passes(&caller);
         assert!(may(GET, "b", "k") && may(LIST, "b", ""));

@@ -159,7 +159,7 @@ impl AccessCase {
         let Ok(user) = self.user.parse::<UserName>() else { return S3Caller::Anonymous };
         let (role, policy) = (user.user().parse().unwrap(), self.key_policy.clone());
         let id = "KEY".parse().unwrap();
-        S3Caller::signed(&AccessKey { id, user, created: 0, enabled: true, policy }, role)
+        S3Caller::signed(&AccessKey::new(id, user, policy), role)
     }
 
     fn error_code(&self) -> Option<Code> {

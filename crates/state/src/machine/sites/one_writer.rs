@@ -237,7 +237,7 @@ impl Target {
             before.as_ref().and_then(|before| before.item.identity()?.name.user_name())
         {
             let (keys, _) = read::list_access_keys(&cx.txn, Some(&user), None)?;
-            item_and_keys.extend(keys.into_iter().map(|details| SharedName::Key(details.key.id)));
+            item_and_keys.extend(keys.into_iter().map(|details| SharedName::Key(details.id)));
         }
         let response = run(cx, command)?;
         let Some(after) = self.read(cx)? else {

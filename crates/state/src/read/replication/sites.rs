@@ -11,7 +11,7 @@ use crate::{
     },
     read::{
         cursor::all_records, find_identity, find_user, is_account_suspended, list_access_keys,
-        list_identities, user_suspension,
+        list_identities,
     },
     reason::Reason,
 };
@@ -144,7 +144,7 @@ fn identity_item(view: &dyn Read, name: &IdentityName) -> Result<Option<SharedIt
     let Some(identity) = find_identity(view, name)? else { return Ok(None) };
     let Some(name) = name.user_name() else { return Ok(Some(SharedItem::Identity(identity))) };
     let Some((user, password)) = find_user(view, &name)? else { return Ok(None) };
-    let suspension = user_suspension(view, &name)?;
+    let suspension = user.suspension;
     Ok(Some(SharedItem::User { identity, role: user.role, password, suspension }))
 }
 
@@ -397,7 +397,7 @@ fn add_shared_names(
             names.insert(SharedName::Identity(kind, identity.name.name.clone()));
             if let Some(user) = identity.name.user_name() {
                 let (keys, _) = list_access_keys(view, Some(&user), None)?;
-                names.extend(keys.into_iter().map(|details| SharedName::Key(details.key.id)));
+                names.extend(keys.into_iter().map(|details| SharedName::Key(details.id)));
             }
             after = identity.name;
         }

@@ -13,7 +13,7 @@ use crate::{
 use anyhow::Context;
 use client::{
     Client, Credentials, UserKey, UserName,
-    admin::{Role, Suspension, UserDetails},
+    admin::{Role, Suspension, User},
 };
 use serde::Serialize;
 use std::path::{Path, PathBuf};
@@ -32,15 +32,15 @@ struct UserView<'a> {
 }
 
 impl<'a> UserView<'a> {
-    fn of(UserDetails { user, suspension, .. }: &'a UserDetails) -> Self {
+    fn of(user: &'a User) -> Self {
         Self {
             user: &user.name,
             account: user.name.account().map(|account| account.as_str()),
             role: user.role,
             created: user.created,
             changed: user.changed,
-            suspended: suspension.is_some(),
-            suspension: *suspension,
+            suspended: user.suspension.is_some(),
+            suspension: user.suspension,
         }
     }
 
@@ -124,13 +124,13 @@ pub async fn run(command: UserCommand, output: Output) -> anyhow::Result<()> {
         }
         UserAction::List { account } => {
             let account = account.as_deref().map(input::account).transpose()?;
-            let users = users.list_details(account.as_ref()).await?;
+            let users = users.list(account.as_ref()).await?;
             missing::check_account(&client, account.as_ref().filter(|_| users.is_empty())).await?;
             let views: Vec<_> = users.iter().map(UserView::of).collect();
             output.list(&views, table)?;
         }
         UserAction::Show { selector } => {
-            let user = users.show_details(&parse_user_name(&selector)?).await?;
+            let user = users.show(&parse_user_name(&selector)?).await?;
             output.show(&UserView::of(&user), text)?;
         }
         UserAction::Set { selector, role, key, new_key, suspension } => {
@@ -208,7 +208,7 @@ fn check_is_new(file: &Path) -> Result<(), model::Error> {
 
 async fn enable(client: &Client, name: &UserName, output: Output) -> anyhow::Result<()> {
     client.users().set_suspended(name, false).await?;
-    if client.users().show_details(name).await?.suspension == Some(Suspension::Account) {
+    if client.users().show(name).await?.suspension == Some(Suspension::Account) {
         output.note("warning: the user stays locked out, because its account is suspended");
     }
     Ok(())
