@@ -16,7 +16,7 @@ const LAYERS: [(&str, &str); 4] = [
     (
         "client",
         "error < range counters memory random timings < rpc < read < write < client < credentials \
-         < builder < compat operator < api < in_container pack < admin requests types",
+         < builder < operator < api < in_container pack < admin requests types",
     ),
     (
         "meta",

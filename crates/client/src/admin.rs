@@ -1,5 +1,7 @@
 //! For operators: the cluster, its health and its background work; users and keys; replication, repair and rewinding.
 //!
+//! **This module is not promised:** any release may change it. Scripts should use the command line's `--json`.
+//!
 //! | Job | Start with |
 //! |---|---|
 //! | Volumes, policies, health, workers, members, backups | [`Cluster`] |

@@ -128,6 +128,7 @@ pub enum Error {
 
 /// The failure of one volume.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct VolumeFailure {
     /// The volume.
     pub volume: VolumeId,

@@ -4,6 +4,7 @@ use crate::{
     Client, Error, GetObject, ListObjects, PutObject, Source,
     api::{
         container::{CreateContainer, UpdateContainer},
+        delete::{DeleteObject, Deleted},
         drain::DrainObject,
         head::HeadObject,
         link::Link,
@@ -17,9 +18,6 @@ use crate::{
         repair::RepairObject,
         revision::{DescribeObject, MakeCurrent},
         truncate::TruncateObject,
-    },
-    compat::{
-        delete::{DeleteObject, Deleted},
         update::{TouchObject, UpdateObject},
     },
     operator::replication::Replication,
@@ -75,7 +73,6 @@ calls! {
     /// Returns only whether the object exists; [`Self::show_object`] returns its metadata.
     head_object(object: &ObjectName) -> HeadObject;
     show_object(object: &ObjectName) -> ShowObject;
-    /// Prefer [`Self::set_object_metadata`].
     update_object(object: &ObjectName) -> UpdateObject;
     touch_object(object: &ObjectName) -> TouchObject;
     truncate_object(object: &ObjectName, bytes: u64) -> TruncateObject;
@@ -90,8 +87,6 @@ calls! {
     remove_objects(objects: impl IntoIterator<Item = (ObjectName, Which)>) -> RemoveObjects;
     make_current(object: &ObjectName, version: Version) -> MakeCurrent;
     set_object_metadata(object: &ObjectName, changes: DescriptionChanges) -> DescribeObject;
-    /// Prefer [`Self::set_object_metadata`].
-    describe_object(object: &ObjectName, changes: DescriptionChanges) -> DescribeObject;
     lock_object(object: &ObjectName) -> LockObject;
     change_policy(object: &ObjectName, policy: PolicyName) -> ChangePolicy;
     create_upload(object: &ObjectName) -> CreateUpload;

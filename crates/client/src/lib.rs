@@ -53,7 +53,7 @@
 //! | Read an object, or ranges | [`get_object`](Client::get_object), with [`range`](GetObject::range) | |
 //! | Read through `AsyncRead` and `AsyncSeek` | `get_object`, then [`open`](GetObject::open) and [`reader`](OpenObject::reader) | |
 //! | Read metadata | [`show_object`](Client::show_object) | `head_object`, which returns only whether the object exists |
-//! | Change metadata | [`set_object_metadata`](Client::set_object_metadata) | `update_object`, `describe_object` |
+//! | Change metadata | [`set_object_metadata`](Client::set_object_metadata) | `update_object`, which changes single properties |
 //! | List | [`list_objects`](Client::list_objects) | |
 //! | Copy | [`link_object`](Client::link_object) | |
 //! | Delete | [`remove_object`](Client::remove_object), [`remove_objects`](Client::remove_objects) | `delete_object`, `delete_objects` |
@@ -75,7 +75,6 @@ pub mod types;
 mod api;
 mod builder;
 mod client;
-mod compat;
 mod counters;
 mod credentials;
 mod error;

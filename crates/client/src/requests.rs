@@ -6,6 +6,7 @@ pub use crate::{
     api::{
         account::{CreateAccount, ListContainers, UpdateAccount},
         container::{CreateContainer, CreateContainers, UpdateContainer},
+        delete::{DeleteObject, Deleted},
         drain::DrainObject,
         head::{HeadObject, TrustLevel},
         link::{Link, LinkObject, Linked},
@@ -19,11 +20,8 @@ pub use crate::{
         revision::{DescribeObject, MakeCurrent},
         snapshot::{Snapshot, SnapshotContainer},
         truncate::{TruncateObject, Truncated},
-        usage::{FolderSize, FolderSizes},
-    },
-    compat::{
-        delete::{DeleteObject, Deleted},
         update::{TouchObject, UpdateObject},
+        usage::{FolderSize, FolderSizes},
     },
     write::finalize::{Ending, Uploaded},
 };

@@ -12,6 +12,7 @@ pub struct Timings(Arc<Mutex<Stages>>);
 
 /// The duration of each stage. A stage that does not apply, or has not finished, is `None`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct Stages {
     /// The initial lookup: of the cluster map for an upload, of the object for a download.
     pub resolve: Option<Duration>,

@@ -80,7 +80,7 @@ fn commands_use_the_current_version_even_if_it_is_not_the_newest() {
     let tags = Some([("kind".to_owned(), "cat".to_owned())].into());
     let changes = DescriptionChanges { tags, ..DescriptionChanges::default() };
     let client = shell.store.client(Duration::from_secs(60));
-    scene.run(client.describe_object(&account, &container, &object, changes)).unwrap();
+    scene.run(client.set_object_metadata(&account, &container, &object, changes)).unwrap();
     for line in ["object show c o", "object list c --tags"] {
         assert_eq!(shell.json(line)["tags"], json!({"kind": "cat"}));
         shell.assert_prints(line, "kind=cat");

@@ -5,6 +5,7 @@
 pub(crate) mod account;
 pub(crate) mod bucket;
 pub(crate) mod container;
+pub(crate) mod delete;
 pub(crate) mod drain;
 pub(crate) mod explain;
 pub(crate) mod get;
@@ -27,4 +28,5 @@ pub(crate) mod revision;
 pub(crate) mod rewind;
 pub(crate) mod snapshot;
 pub(crate) mod truncate;
+pub(crate) mod update;
 pub(crate) mod usage;

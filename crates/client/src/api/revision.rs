@@ -52,17 +52,6 @@ impl Client {
             grants: None,
         }
     }
-
-    /// Prefer [`Client::set_object_metadata`]: this is its older name. Despite the name, it writes.
-    pub fn describe_object(
-        &self,
-        account: &AccountName,
-        container: &ContainerName,
-        object: &ObjectName,
-        changes: DescriptionChanges,
-    ) -> DescribeObject {
-        self.set_object_metadata(account, container, object, changes)
-    }
 }
 
 /// Makes a version current when awaited.

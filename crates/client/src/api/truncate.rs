@@ -58,6 +58,7 @@ impl Client {
 
 /// The result of a truncation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct Truncated {
     /// The truncated version.
     pub version: Version,

@@ -133,6 +133,7 @@ pub(crate) struct PendingCommit<'a> {
 
 /// The version that a call changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct Changed {
     /// The version ID that S3 and Swift clients see. `None` for the null version in a container that shows no version
     /// IDs ([`Versioning::has_ids`](model::Versioning::has_ids)).

@@ -44,9 +44,9 @@ async fn a_description_is_stored_linked_and_changed() {
     );
 
     let set_tags = |tags| DescriptionChanges { tags: Some(tags), ..Default::default() };
-    stones.describe_object(&o, set_tags(pair("class", "hot"))).await.unwrap();
+    stones.set_object_metadata(&o, set_tags(pair("class", "hot"))).await.unwrap();
     assert!(matches!(
-        stones.describe_object(&o, set_tags(pair("", ""))).await,
+        stones.set_object_metadata(&o, set_tags(pair("", ""))).await,
         Err(Error::Invalid(_))
     ));
     let info = stones.show_object(&o).await.unwrap();

@@ -52,7 +52,7 @@ async fn ciphertext_is_returned_only_on_request_and_copies_keep_the_key() {
             assert_eq!(protection_of(client.show_object(&acme, copy, o).await.unwrap()), encrypted);
         }
         for grants in [Some(Vec::new()), None] {
-            stones.describe_object(o, Default::default()).grants(grants.clone()).await.unwrap();
+            stones.set_object_metadata(o, Default::default()).grants(grants.clone()).await.unwrap();
             assert_eq!(
                 protection_of(stones.show_object(o).await.unwrap()),
                 Protection { grants, ..full_protection.clone() }

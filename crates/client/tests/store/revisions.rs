@@ -65,7 +65,7 @@ async fn a_condition_that_does_not_hold_changes_nothing() {
         link(&o).condition(false_condition()).await.unwrap_err(),
         stones.remove_object(&o).condition(false_condition()).await.unwrap_err(),
         stones
-            .describe_object(&o, Default::default())
+            .set_object_metadata(&o, Default::default())
             .condition(false_condition())
             .await
             .unwrap_err(),

@@ -40,9 +40,9 @@ async fn changes_between_the_listing_and_the_writes_are_reported() {
         () = listed.notified() => {}
         report = &mut rewind => panic!("the rewind did not pause: {report:?}"),
     }
-    leaked.describe_object(&object("edited"), Default::default()).await.unwrap();
+    leaked.set_object_metadata(&object("edited"), Default::default()).await.unwrap();
     leaked.put_object(&object("overwritten"), "bad").await.unwrap();
-    good.describe_object(&object("z39"), Default::default()).await.unwrap();
+    good.set_object_metadata(&object("z39"), Default::default()).await.unwrap();
 
     let report = rewind.await.unwrap();
     let names: Vec<_> = report.concurrent_objects.iter().map(|it| it.object.as_str()).collect();

@@ -163,8 +163,8 @@ async fn interrupted_snapshot_is_resumed() {
     swift.make_current(&names[1], numbers[1][2]).await.unwrap();
     swift.remove_object(&names[2]).version(numbers[2][1]).await.unwrap();
     swift.remove_object(&names[3]).version(numbers[3][2]).await.unwrap();
-    swift.describe_object(&names[4], tagged()).await.unwrap();
-    swift.describe_object(&names[5], tagged()).version(numbers[5][2]).await.unwrap();
+    swift.set_object_metadata(&names[4], tagged()).await.unwrap();
+    swift.set_object_metadata(&names[5], tagged()).version(numbers[5][2]).await.unwrap();
 
     let snapshot = take_snapshot().await.unwrap();
     let expected = versions(client, &acme, &stones).await;

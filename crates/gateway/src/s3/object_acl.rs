@@ -23,8 +23,12 @@ pub async fn put(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     let owner = bucket.settings.owner(bucket.account(), entry.owner.as_ref());
     let grants = acl::to_stored_form(call.new_acl(bucket, owner).await?, owner);
     call.gateway.note_change(&s3::describe::acl(grants.as_deref()));
-    let describe =
-        access.client().describe_object(bucket.account(), bucket.name(), &entry.name, no_changes);
+    let describe = access.client().set_object_metadata(
+        bucket.account(),
+        bucket.name(),
+        &entry.name,
+        no_changes,
+    );
     match describe.version(entry.version).grants(grants).await {
         Err(client::Error::NoSuchObject(_)) => {
             let message = "The object was replaced or deleted concurrently. Try again.";

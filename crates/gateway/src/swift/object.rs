@@ -212,7 +212,7 @@ async fn post(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {
         }
         let describe = access
             .client()
-            .describe_object(address.account, address.container, address.object, changes)
+            .set_object_metadata(address.account, address.container, address.object, changes)
             // The retained properties were read from this version.
             .condition(Condition::Version(before.entry.version))
             .delete_at(delete_at);

@@ -182,7 +182,7 @@ async fn bucket_settings_bind_native_calls() {
     let (bucket, secret) = (stones(&user), object("secret"));
     let tags = Some([("class".to_owned(), "secret".to_owned())].into());
     bucket
-        .describe_object(&secret, DescriptionChanges { tags, ..Default::default() })
+        .set_object_metadata(&secret, DescriptionChanges { tags, ..Default::default() })
         .await
         .unwrap();
     let mut denies = [

@@ -31,7 +31,8 @@ async fn replace(call: &S3Call, bucket: &S3Bucket, tags: Tags, status: StatusCod
     let (access, object) = call.find_version_for(bucket, key, request).await?;
     call.gateway.note_change(&s3::describe::tags(&tags));
     let changes = DescriptionChanges { tags: Some(tags), ..DescriptionChanges::default() };
-    let describe = access.client().describe_object(bucket.account(), bucket.name(), key, changes);
+    let describe =
+        access.client().set_object_metadata(bucket.account(), bucket.name(), key, changes);
     // Only this version was authorized. If it has been deleted since, succeed as if it had been tagged before the
     // delete.
     match describe.version(object.entry.version).await {

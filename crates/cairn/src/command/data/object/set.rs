@@ -122,7 +122,7 @@ async fn change_pinned(
     let client = context.client.with_rules(Rules::Swift);
     let unchanged = DescriptionChanges::default();
     let describe =
-        client.describe_object(&context.account, container, &existing.entry.name, unchanged);
+        client.set_object_metadata(&context.account, container, &existing.entry.name, unchanged);
     describe.delete_at(until).condition(Condition::Version(existing.entry.version)).await.map(drop)
 }
 

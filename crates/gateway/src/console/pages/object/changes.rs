@@ -70,7 +70,10 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
                 bucket.check_tagging(&current, &tags)?;
             }
             let changes = DescriptionChanges { tags: Some(tags), ..DescriptionChanges::default() };
-            client.describe_object(account, container, &object, changes).version(version).await?;
+            client
+                .set_object_metadata(account, container, &object, changes)
+                .version(version)
+                .await?;
         }
         "hold" => drop(lock_request(request, address).await?.hold(true).await?),
         "release" => drop(

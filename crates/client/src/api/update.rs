@@ -1,4 +1,4 @@
-//! `update_object` and `touch_object`: metadata updates with the request of release 0.1.
+//! `update_object` and `touch_object`: changes of single properties, and of the modification time.
 
 use crate::{
     Client, Error,
@@ -85,7 +85,7 @@ impl UpdateObject {
     async fn run(self) -> Result<(), Error> {
         if self.delete_at.is_some() && self.handle.rules == Some(Rules::Swift) {
             return Err(Error::invalid(
-                "under Swift's rules, only `describe_object` can change an expiry",
+                "under Swift's rules, only `set_object_metadata` can change an expiry",
             ));
         }
         let metadata = &self.handle.metadata;

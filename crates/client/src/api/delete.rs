@@ -1,4 +1,4 @@
-//! `delete_object` and `delete_objects`: deletes with the requests of release 0.1.
+//! `delete_object` and `delete_objects`: deletes with OpenIO's options and results.
 
 use crate::{
     Client, Error,
