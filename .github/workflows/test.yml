@@ -23,7 +23,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # Mounts need the privileges, and Podman the host's cgroups. The stores are in /dev/shm, whose default has only
       # 64 MB and forbids programs.
       options: --privileged --init --cgroupns=host --tmpfs /dev/shm:exec,size=75%,mode=1777

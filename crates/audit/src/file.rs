@@ -60,9 +60,9 @@ impl LogFile {
             self.reopen_if_moved()?;
         }
         if self.is_regular && self.may_be_torn {
-            let mut last = [b'\n'];
+            let mut last = *b"\n";
             self.file.read_at(&mut last, self.file.metadata()?.len().saturating_sub(1))?;
-            if last != [b'\n'] {
+            if last != *b"\n" {
                 self.file.write_all(b"\n")?;
             }
         }
@@ -109,6 +109,6 @@ impl LogFile {
     }
 
     fn directory(&self) -> &Path {
-        self.path.parent().filter(|parent| *parent != "").unwrap_or(Path::new("."))
+        self.path.parent().filter(|parent| !parent.is_empty()).unwrap_or(Path::new("."))
     }
 }

@@ -6,8 +6,8 @@
 use proc_macro::TokenStream;
 use quote::{ToTokens, format_ident, quote};
 use syn::{
-    Error, FnArg, Ident, ItemFn, Lifetime, Pat, Receiver, ReturnType, Signature, TypeImplTrait,
-    TypeReference, parse_quote,
+    Error, FnArg, Ident, ItemFn, Lifetime, Pat, Receiver, ReceiverKind, ReturnType, Signature,
+    TypeImplTrait, TypeReference, parse_quote,
     visit_mut::{self, VisitMut},
 };
 
@@ -37,7 +37,7 @@ pub fn boxed(_: TokenStream, function: TokenStream) -> TokenStream {
 }
 
 fn expand(function: ItemFn) -> Result<TokenStream, Error> {
-    let ItemFn { attrs, vis, sig: mut public, block } = function;
+    let ItemFn { attrs, vis, sig: mut public, block, .. } = function;
     let mut private = public.clone();
     let mut scan = SignatureScan::default();
     scan.visit_signature_mut(&mut private);
@@ -84,9 +84,7 @@ fn expand(function: ItemFn) -> Result<TokenStream, Error> {
 fn argument_names(signature: &mut Signature) -> Result<Vec<Ident>, Error> {
     let name = |argument: &mut FnArg| match argument {
         FnArg::Receiver(receiver) => {
-            if receiver.reference.is_none() {
-                receiver.mutability = None;
-            }
+            receiver.mutability = None;
             Ok(receiver.self_token.into())
         }
         FnArg::Typed(typed) => match &mut *typed.pat {
@@ -112,10 +110,11 @@ struct SignatureScan {
 
 impl VisitMut for SignatureScan {
     fn visit_receiver_mut(&mut self, receiver: &mut Receiver) {
-        if let Some((_, lifetime @ None)) = &mut receiver.reference {
+        self.mentions_self = true;
+        if let ReceiverKind::Reference(_, lifetime @ None, _) = &mut receiver.kind {
             *lifetime = Some(parse_quote!('call));
         }
-        self.visit_type_mut(&mut receiver.ty);
+        visit_mut::visit_receiver_mut(self, receiver);
     }
 
     fn visit_type_reference_mut(&mut self, reference: &mut TypeReference) {

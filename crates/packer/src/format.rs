@@ -103,7 +103,7 @@ pub(crate) fn encode_trailer(entries: impl IntoIterator<Item = PackEntry>) -> Re
             hash: hash.0,
         });
     }
-    let mut bytes = postcard::to_stdvec(&directory).map_err(|error| {
+    let mut bytes = postcard::to_vec(&directory).map_err(|error| {
         Error::internal(format!("cannot encode the directory of a pack: {error}"))
     })?;
     let length = bytes.len() as u32;

@@ -207,12 +207,12 @@ fn bounded_batch<'de, D: Deserializer<'de>>(decoder: D) -> Result<Vec<(Change, D
 
 /// Encodes a value.
 pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
-    postcard::to_stdvec(value).expect("every list has a known length")
+    postcard::to_vec(value).expect("every list has a known length")
 }
 
 /// The size of an encoded value.
 pub fn size<T: Serialize>(value: &T) -> usize {
-    postcard::experimental::serialized_size(value).expect("every list has a known length")
+    postcard::serialized_size(value).expect("every list has a known length")
 }
 
 /// Decodes a value that takes all the bytes.

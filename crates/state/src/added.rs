@@ -1,7 +1,7 @@
 //! Encodes a field that replaced an `Option<Reserved>`, for `#[serde(with = ...)]`. The default is still one
 //! zero byte, and every other value is followed by a new reserved option.
 
-use crate::Reserved;
+use crate::{Reserved, codec};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// A value in this encoding, for records that are written as tuples.
@@ -51,10 +51,10 @@ pub(crate) mod extensible {
 pub(crate) fn encode<T: Serialize + Default + PartialEq>(
     record: &impl Serialize,
     field: T,
-) -> postcard::Result<Vec<u8>> {
+) -> codec::Encoded {
     match field == T::default() {
-        false => postcard::to_extend(&(record, AddedField(field)), vec![2]),
-        true => postcard::to_extend(record, vec![1]),
+        false => codec::in_format(2, &(record, AddedField(field))),
+        true => codec::in_format(1, record),
     }
 }
 
@@ -63,7 +63,7 @@ pub(crate) fn read_rest<'a, T: Deserialize<'a> + Default + PartialEq>(
     field: &mut T,
     format: u8,
     bytes: &'a [u8],
-) -> postcard::Result<&'a [u8]> {
+) -> codec::Rest<'a> {
     if format == 1 {
         return Ok(bytes);
     }

@@ -1,6 +1,6 @@
 //! Log entries and their encoding.
 
-use crate::{Command, Fatal, ImportBody, VersionPayload};
+use crate::{Command, Fatal, ImportBody, VersionPayload, codec};
 use model::{Error, ErrorKind, RequestId, Subject, Writer, clock::ClockJump, level};
 use serde::{Deserialize, Serialize};
 
@@ -147,23 +147,26 @@ impl Entry {
         }
         let encoded = EntryBody { time: self.time, request: self.request, command: &self.command };
         let failed =
-            |e: postcard::Error| Error::internal(format!("a command cannot be encoded: {e}"));
+            |e: codec::EncodeError| Error::internal(format!("a command cannot be encoded: {e}"));
         let mut buffer = Vec::with_capacity(TYPICAL_ENTRY_BYTES + self.command.inline_data_bytes());
         if let Some(writer) = &self.writer
             && level >= level::WRITERS
         {
-            buffer = postcard::to_io(&(WRITER_FORMAT, writer), buffer).map_err(failed)?;
+            buffer = postcard::serialize_with_flavor(&(WRITER_FORMAT, writer), buffer)
+                .map_err(failed)?;
         }
         let lifetime = self.expires.map(|expires| expires.saturating_sub(self.time));
         let bytes = match (lifetime, self.jump) {
             (Some(lifetime), jump) if level >= level::EXPIRING_ENTRIES => {
-                postcard::to_io(&(4u8, self.ahead, jump, lifetime, encoded), buffer)
+                postcard::serialize_with_flavor(&(4u8, self.ahead, jump, lifetime, encoded), buffer)
             }
             (_, Some(jump)) if level >= level::DATES => {
-                postcard::to_io(&(3u8, self.ahead, jump, encoded), buffer)
+                postcard::serialize_with_flavor(&(3u8, self.ahead, jump, encoded), buffer)
             }
-            _ if level >= level::VERSIONS => postcard::to_io(&(2u8, self.ahead, encoded), buffer),
-            _ => postcard::to_io(&(1u8, encoded), buffer),
+            _ if level >= level::VERSIONS => {
+                postcard::serialize_with_flavor(&(2u8, self.ahead, encoded), buffer)
+            }
+            _ => postcard::serialize_with_flavor(&(1u8, encoded), buffer),
         };
         let bytes = bytes.map_err(failed)?;
         if bytes.len() > MAX_ENTRY_BYTES {

@@ -19,7 +19,7 @@ pub(crate) mod replication;
 pub(crate) mod request;
 pub(crate) mod sites;
 
-use crate::{Fatal, txn::Txn};
+use crate::{Fatal, codec, txn::Txn};
 use key::RecordKey;
 use kvstore::Read;
 use serde::{Serialize, de::DeserializeOwned};
@@ -234,12 +234,12 @@ pub(crate) trait Record: Serialize + DeserializeOwned {
     const FORMAT: u8 = 1;
 
     /// Encodes the format version, then the fields.
-    fn encode(&self) -> postcard::Result<Vec<u8>> {
-        postcard::to_extend(self, vec![1])
+    fn encode(&self) -> codec::Encoded {
+        codec::in_format(1, self)
     }
 
     /// Reads the fields that `format` adds, and returns the remaining bytes.
-    fn read_rest<'a>(&mut self, _format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
+    fn read_rest<'a>(&mut self, _format: u8, bytes: &'a [u8]) -> codec::Rest<'a> {
         Ok(bytes)
     }
 }

@@ -22,6 +22,7 @@
 mod added;
 mod answer;
 mod batch;
+mod codec;
 mod command;
 mod compat;
 mod counter;

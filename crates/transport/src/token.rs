@@ -118,7 +118,7 @@ impl TokenKey {
         let Some(KeyClaim { id, secret_version, sequence }) = &claims.access_key else {
             return self.sign(PLAIN, claims, &[]);
         };
-        let encoded = postcard::to_extend(&(id, secret_version, sequence), Vec::new());
+        let encoded = postcard::to_vec(&(id, secret_version, sequence));
         encoded.map(|encoded| self.sign(OF_ACCESS_KEY, claims, &encoded)).unwrap_or_default()
     }
 
@@ -133,13 +133,9 @@ impl TokenKey {
             delegation;
         let fields = (protocol, source, secure, session);
         let (format, encoded) = match tls_version {
-            _ if *hides_source => {
-                (WITH_HIDDEN_SOURCE, postcard::to_extend(&(fields, tls_version), Vec::new()))
-            }
-            None => (DELEGATED, postcard::to_extend(&fields, Vec::new())),
-            Some(version) => {
-                (WITH_TLS_VERSION, postcard::to_extend(&(fields, version), Vec::new()))
-            }
+            _ if *hides_source => (WITH_HIDDEN_SOURCE, postcard::to_vec(&(fields, tls_version))),
+            None => (DELEGATED, postcard::to_vec(&fields)),
+            Some(version) => (WITH_TLS_VERSION, postcard::to_vec(&(fields, version))),
         };
         encoded.map(|encoded| self.sign(format, claims, &encoded)).unwrap_or_default()
     }

@@ -34,7 +34,7 @@ macro_rules! send {
 }
 
 fn encode(value: &impl Serialize) -> Result<Vec<u8>, Error> {
-    postcard::to_stdvec(value).map_err(|error| Error::internal(error.to_string()))
+    postcard::to_vec(value).map_err(|error| Error::internal(error.to_string()))
 }
 
 fn decode<T: DeserializeOwned>(response: v1::SiteRecord) -> Result<T, Error> {

@@ -96,7 +96,7 @@ fn every_loss_that_cannot_be_survived() {
         let stripe = stripe(k, m, 3, 4);
         let codec = Codec::new(k, m).unwrap();
         for lost in (0..1u32 << (k + m)).filter(|lost| lost.count_ones() as usize > m) {
-            let requested = lost & lost.wrapping_neg();
+            let requested = lost.isolate_lowest_one();
             let present = k + m - lost.count_ones() as usize;
             assert_eq!(
                 rebuild(&codec, &stripe, lost, requested),

@@ -22,7 +22,7 @@ pub fn format_http_seconds(seconds: u64) -> String {
 
 /// As in listings: `2026-11-21T17:43:37.123450`.
 pub fn format_iso(micros: u64) -> String {
-    timestamp(micros).to_zoned(TimeZone::UTC).strftime("%Y-%m-%dT%H:%M:%S%.6f").to_string()
+    timestamp(micros).to_zoned_datetime(TimeZone::UTC).strftime("%Y-%m-%dT%H:%M:%S%.6f").to_string()
 }
 
 /// As in `X-Timestamp` and version ids: `1795283017.12345`.
@@ -61,7 +61,7 @@ pub fn parse_expiry(text: &str) -> Option<u64> {
         let parsed = jiff::fmt::strtime::parse(format, text);
         if let Ok(time) = parsed {
             let at = match format.ends_with('Z') {
-                true => time.to_datetime().ok()?.to_zoned(TimeZone::UTC).ok()?.timestamp(),
+                true => time.to_datetime().ok()?.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp(),
                 false => time.to_timestamp().ok()?,
             };
             return at.as_second().try_into().ok();

@@ -376,7 +376,7 @@ pub fn read_boot_records(wal: &Wal) -> Result<BootRecords, String> {
 
 fn encode(records: &BootRecords) -> Bytes {
     // Encoding a map of integers cannot fail.
-    postcard::to_stdvec(records).unwrap_or_default().into()
+    postcard::to_vec(records).unwrap_or_default().into()
 }
 
 impl From<Boot> for v1::Boot {

@@ -55,8 +55,7 @@ pub(super) async fn serve(node: &Node, request: v1::ScanAheadRequest) -> Result<
 
 /// Starts the scans on the followers. Failures are ignored: a follower applies the command correctly in any case.
 fn ask_followers(node: &Node, id: PartitionId, command: &Command) -> Result<JoinHandle<()>, Error> {
-    let command =
-        postcard::to_allocvec(command).map_err(|error| Error::internal(error.to_string()))?;
+    let command = postcard::to_vec(command).map_err(|error| Error::internal(error.to_string()))?;
     let request = v1::ScanAheadRequest { partition: id.0, command };
     let mut calls = Vec::new();
     for address in node.other_holders(&[id].into()).unwrap_or_default() {

@@ -53,7 +53,7 @@ impl ReplicaRecord {
 
     /// Returns when the record is durable.
     pub async fn save(&self, wal: &Wal, id: PartitionId) -> io::Result<()> {
-        let bytes = postcard::to_stdvec(self).map_err(io::Error::other)?;
+        let bytes = postcard::to_vec(self).map_err(io::Error::other)?;
         wal.put(RECORD_GROUPS | id.0, REGISTER, bytes.into()).await.map_err(io::Error::other)
     }
 
@@ -95,6 +95,6 @@ mod tests {
     fn the_encoding_is_fixed() {
         let record =
             ReplicaRecord { incarnation: 5, state: ReplicaState::Discarded, vote: Some(vec![9]) };
-        assert_eq!(postcard::to_stdvec(&record).unwrap(), [5, 2, 1, 1, 9]);
+        assert_eq!(postcard::to_vec(&record).unwrap(), [5, 2, 1, 1, 9]);
     }
 }

@@ -106,7 +106,7 @@ async fn a_new_replica_does_not_vote_in_place_of_its_predecessor() {
         partition: DATA.0,
         target: node.id().0,
         incarnation,
-        payload: postcard::to_stdvec(&request).unwrap().into(),
+        payload: postcard::to_vec(&request).unwrap().into(),
         sender: Some(node.admission.sender()),
         pipelined: false,
     };

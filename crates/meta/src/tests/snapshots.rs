@@ -213,7 +213,7 @@ async fn truncated_snapshots_are_rejected_and_removed() {
         data,
         sender: Some(sender),
     };
-    let header = postcard::to_stdvec(&(metrics.vote, &meta)).unwrap();
+    let header = postcard::to_vec(&(metrics.vote, &meta)).unwrap();
     let half = || bytes::Bytes::from(bytes[..bytes.len() / 2].to_vec());
     let large = bytes::Bytes::from(vec![0; 2 << 20]);
     let mut peer = node.peers.get(&cluster.addresses[0]).unwrap();

@@ -46,7 +46,7 @@ impl SessionKey {
     /// `PackedPolicyTooLarge`.
     pub fn issue(&self, session: &Session, salt: [u8; SALT_BYTES]) -> Result<TemporaryKey> {
         let seal = || {
-            let mut bytes = postcard::to_stdvec(session).ok()?;
+            let mut bytes = postcard::to_vec(session).ok()?;
             let (cipher, nonce) = self.cipher(&salt)?;
             cipher.seal_in_place_append_tag(nonce, Aad::empty(), &mut bytes).ok()?;
             Some(BASE64.encode([&[FORMAT][..], &salt, &bytes].concat()))

@@ -4,6 +4,7 @@ use super::{Record, RecordKey, RecordKind, clock::ClockHistory, get, put};
 use crate::{
     Fatal, LogTime, Reserved, StateHash,
     added::{self, AddedField},
+    codec,
     txn::Txn,
 };
 use kvstore::Read;
@@ -71,21 +72,21 @@ pub struct SmallCounters {
 impl Record for PartitionRecord {
     const FORMAT: u8 = 2;
 
-    fn encode(&self) -> postcard::Result<Vec<u8>> {
+    fn encode(&self) -> codec::Encoded {
         if self.clock != ClockHistory::default() {
             // Stored in the reserved option after the number of transitions.
             let clock = Some((&self.clock, None::<Reserved>));
             let counters = Some((self.small, Some((self.transitions, clock))));
-            return postcard::to_extend(&(self, counters), vec![2]);
+            return codec::in_format(2, &(self, counters));
         }
         match self.transitions {
             0 => added::encode(self, self.small),
             // Stored in the reserved option after the counters of small objects.
-            count => postcard::to_extend(&(self, Some((self.small, AddedField(count)))), vec![2]),
+            count => codec::in_format(2, &(self, Some((self.small, AddedField(count))))),
         }
     }
 
-    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
+    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> codec::Rest<'a> {
         if format == 1 {
             return Ok(bytes);
         }

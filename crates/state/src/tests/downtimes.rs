@@ -1,7 +1,7 @@
 //! A single node that is switched off again and again, and whose clock nobody confirms.
 
 use super::{dates::with_retention, harness::TestPartition, objects::*};
-use crate::{Command, kv::RecordKind, read};
+use crate::{Command, codec, kv::RecordKind, read};
 use model::{
     ObjectEntry, Rules, Which,
     clock::{ClockJump, ClockStep, ClockSteps},
@@ -80,7 +80,7 @@ fn the_steps_are_bounded_and_none_of_their_time_is_forgotten() {
             micros: HOUR as i64,
         });
     }
-    let record = postcard::to_extend(&(steps, None::<crate::Reserved>), vec![1]).unwrap();
+    let record = codec::in_format(1, &(steps, None::<crate::Reserved>)).unwrap();
     partition.memory.0.insert(vec![RecordKind::EarlierSteps as u8], record);
     for _ in 0..10 {
         stay_off(&mut partition, 1);

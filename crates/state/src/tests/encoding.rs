@@ -435,7 +435,7 @@ fn responses_round_trip() {
         }),
     ];
     for (number, response) in (0..).zip(responses) {
-        let bytes = postcard::to_stdvec(&response).unwrap();
+        let bytes = postcard::to_vec(&response).unwrap();
         assert_eq!(bytes[0], number);
         assert_eq!(postcard::from_bytes::<CommandResponse>(&bytes).unwrap(), response);
     }

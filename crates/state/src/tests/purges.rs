@@ -4,7 +4,7 @@
 use super::harness::{TestPartition, container_id, create_container, delete};
 use crate::{
     Command, CommandResponse, CommitMode, ContainerCounters, ContainerState, Date, Flush, LogTime,
-    MakeCurrent, Purge, SetFrozen,
+    MakeCurrent, Purge, SetFrozen, codec,
     kv::accounts::account::{AccountRecord, AccountTotals},
     read,
 };
@@ -304,7 +304,7 @@ fn account_totals_are_recomputed_while_containers_change() {
     let mut record: AccountRecord = crate::kv::get(&partition.memory, &key).unwrap().unwrap();
     record.totals =
         AccountTotals { containers: 9, objects: 7, live_objects: 8, ..Default::default() };
-    let value = postcard::to_extend(&record, vec![1]).unwrap();
+    let value = codec::in_format(1, &record).unwrap();
     partition.memory.0.insert(key, value);
     let refresh = || Command::RefreshAccount { account: account() };
     let response = |complete| CommandResponse::AccountRefreshed { complete };

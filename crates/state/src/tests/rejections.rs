@@ -5,7 +5,9 @@ use super::{
     harness::{TestPartition, container_id, create_container, delete, properties},
     objects::container,
 };
-use crate::{Command, CommandResponse, SetFrozen, SetWorker, kv::request, read, reason::Reason};
+use crate::{
+    Command, CommandResponse, SetFrozen, SetWorker, codec, kv::request, read, reason::Reason,
+};
 use model::{
     Error, ErrorKind, Frozen, JobId, Properties, RequestId, Subject, Versioning, Worker,
     WorkerChange, level,
@@ -79,7 +81,7 @@ fn below_level_12_the_record_has_the_bytes_of_release_0_2() {
         let mut partition = initial.clone();
         assert_eq!(reject(&mut partition, command), expected);
         let record = (partition.time, Err::<CommandResponse, _>(expected));
-        assert_eq!(recorded_bytes(&partition), postcard::to_extend(&record, vec![1]).unwrap());
+        assert_eq!(recorded_bytes(&partition), codec::in_format(1, &record).unwrap());
     }
 }
 
@@ -90,7 +92,7 @@ fn from_level_12_the_record_has_a_code_and_no_message() {
         let mut partition = initial.clone();
         let error = reject(&mut partition, command);
         assert_eq!((error.kind, error.subject), (old.kind, old.subject));
-        let prefix = postcard::to_extend(&(partition.time, 2u8), vec![1]).unwrap();
+        let prefix = codec::in_format(1, &(partition.time, 2u8)).unwrap();
         let reason = recorded_bytes(&partition).strip_prefix(&prefix[..]).unwrap();
         assert!(reason.len() <= 8, "{error}: {reason:?}");
         assert_eq!(postcard::from_bytes::<Reason>(reason).unwrap().to_error(), error);

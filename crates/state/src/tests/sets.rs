@@ -118,7 +118,7 @@ pub(super) fn after_samples() -> TestPartition {
 
 #[test]
 fn formats_stay_as_they_are() {
-    let encoded: Vec<_> = samples().iter().map(|c| postcard::to_stdvec(c).unwrap()).collect();
+    let encoded: Vec<_> = samples().iter().map(|c| postcard::to_vec(c).unwrap()).collect();
     let expected: [&[u8]; 8] = [
         b"\x6f\0\x01\0\0\0\x03\x04\x04h4:1\0\x05\x04h5:1\0\x06\x04h6:1\0\x03\x04\x05\x06\x03",
         &[111, 2, 1, 0, 1],

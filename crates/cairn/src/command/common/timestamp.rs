@@ -66,7 +66,8 @@ fn parse_date(text: &str) -> Option<(Timestamp, Option<&'static str>)> {
     }
     let civil = text.trim_end_matches("UTC").trim_end().parse::<DateTime>().ok();
     // The `DateTime` parser would silently ignore a zone in brackets.
-    let zoned = civil.filter(|_| !text.contains(['[', '+']))?.to_zoned(TimeZone::UTC).ok()?;
+    let zoned =
+        civil.filter(|_| !text.contains(['[', '+']))?.to_zoned_datetime(TimeZone::UTC).ok()?;
     Some((zoned.timestamp(), (!text.ends_with("UTC")).then_some("UTC")))
 }
 
@@ -89,7 +90,8 @@ fn parse_time(text: &str, now: u64) -> Option<(u64, Option<&'static str>)> {
     let (length, year) = (units::duration(span).ok()?.as_secs(), units::YEAR.as_secs());
     if length % year == 0 && !span.contains(['d', 'D']) && span.contains(['y', 'Y']) {
         // Add calendar years: a retention of seven years must not end early because of leap days.
-        let from = Timestamp::from_second(now.try_into().ok()?).ok()?.to_zoned(TimeZone::UTC);
+        let from =
+            Timestamp::from_second(now.try_into().ok()?).ok()?.to_zoned_datetime(TimeZone::UTC);
         let years = i16::try_from(length / year).ok().filter(|years| *years < 10_000)?;
         return Some((seconds(from.checked_add(years.years()).ok()?.timestamp()), None));
     }

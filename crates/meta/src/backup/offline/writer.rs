@@ -129,8 +129,8 @@ impl<'a, 'file> SnapshotWriter<'a, 'file> {
     ) -> io::Result<Self> {
         let last = log_id(position.term, position.leader, position.index);
         let batch = vec![
-            (APPLIED_KEY.to_vec(), Some(postcard::to_stdvec(&last).map_err(io::Error::other)?)),
-            (TIMES_KEY.to_vec(), Some(postcard::to_stdvec(&times).map_err(io::Error::other)?)),
+            (APPLIED_KEY.to_vec(), Some(postcard::to_vec(&last).map_err(io::Error::other)?)),
+            (TIMES_KEY.to_vec(), Some(postcard::to_vec(&times).map_err(io::Error::other)?)),
         ];
         Ok(Self { out, encoder: encoder()?, batch, batch_bytes: 0 })
     }

@@ -55,7 +55,7 @@ impl ChangedKeys {
             batch.iter().map(|(key, _)| &key[..]).filter(|key| is_in_base(key)).collect();
         let mut records = Vec::new();
         for (number, keys) in (0..).zip(keys.chunks(LIST_KEYS)) {
-            let list = postcard::to_stdvec(keys).map_err(io::Error::other)?;
+            let list = postcard::to_vec(keys).map_err(io::Error::other)?;
             records.push((list_key(index, number), Some(list)));
         }
         let removed_up_to = purged.min(self.since + REMOVED_ENTRIES);
@@ -66,7 +66,7 @@ impl ChangedKeys {
             }
             self.since = removed_up_to;
         }
-        let since = postcard::to_stdvec(&self.since).map_err(io::Error::other)?;
+        let since = postcard::to_vec(&self.since).map_err(io::Error::other)?;
         records.push((SINCE_KEY.to_vec(), Some(since)));
         batch.extend(records);
         Ok(())

@@ -352,7 +352,7 @@ mod tests {
             EntryPayload::Normal(CommandBatch(vec![EncodedEntry(vec![5; 200].into()); 2]));
         let bytes = encode(&Entry { log_id, payload }).unwrap();
         let entry = decode_entry(&bytes).unwrap();
-        assert_eq!(postcard::to_stdvec(&entry).unwrap(), bytes);
+        assert_eq!(postcard::to_vec(&entry).unwrap(), bytes);
         let EntryPayload::Normal(batch) = entry.payload else {
             panic!("the entry has no commands")
         };

@@ -452,10 +452,10 @@ pub(super) fn raft_records(
     applied: Option<LogId>,
     membership: &Membership,
 ) -> io::Result<Vec<Change>> {
-    let membership = postcard::to_stdvec(membership).map_err(io::Error::other)?;
+    let membership = postcard::to_vec(membership).map_err(io::Error::other)?;
     let mut records = vec![(MEMBERSHIP_KEY.to_vec(), Some(membership))];
     if let Some(applied) = applied {
-        let applied = postcard::to_stdvec(&applied).map_err(io::Error::other)?;
+        let applied = postcard::to_vec(&applied).map_err(io::Error::other)?;
         records.push((APPLIED_KEY.to_vec(), Some(applied)));
     }
     Ok(records)

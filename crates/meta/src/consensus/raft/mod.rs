@@ -90,9 +90,9 @@ fn command_bytes(entry: &Entry) -> usize {
 }
 
 /// Encodes a value into one allocation of the right size.
-fn encode(value: &impl Serialize) -> postcard::Result<Bytes> {
-    let size = postcard::serialize_with_flavor(value, postcard::ser_flavors::Size::default())?;
-    postcard::to_io(value, Vec::with_capacity(size)).map(Bytes::from)
+fn encode(value: &impl Serialize) -> Result<Bytes, wire::EncodeError> {
+    let size = postcard::serialized_size(value)?;
+    postcard::serialize_with_flavor(value, Vec::with_capacity(size)).map(Bytes::from)
 }
 
 /// An encoded [`state::Entry`]. Encoded once, by the proposer.

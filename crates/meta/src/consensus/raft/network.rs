@@ -304,7 +304,7 @@ impl RaftConnection {
     ) -> Result<SnapshotResponse<TypeConfig>, Status> {
         self.check_admitted()?;
         let (part_sender, part_receiver) = tokio::sync::mpsc::channel(PARTS_AHEAD);
-        let mut header = postcard::to_stdvec(&vote).map_err(failed)?;
+        let mut header = postcard::to_vec(&vote).map_err(failed)?;
         match snapshot.snapshot.header().await {
             Ok(meta) => header.extend(meta),
             Err(error) => {

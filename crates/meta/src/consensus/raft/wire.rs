@@ -4,6 +4,10 @@ use super::{LogId, TypeConfig, Vote};
 use bytes::Bytes;
 use openraft::raft::{AppendError, AppendResult, VoteRequest};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use std::convert::Infallible;
+
+pub type EncodeError = postcard::SerializerError<Infallible, Infallible>;
+pub type DecodeError = postcard::DeserializerError<postcard::UnexpectedEnd, Infallible>;
 
 /// A follower's response to log entries or a heartbeat.
 #[derive(Debug, Serialize, Deserialize)]
@@ -45,19 +49,19 @@ impl AppendResponse {
 }
 
 /// Decodes a request for a vote. Older releases neither send nor read the leader that has asked for the election.
-pub fn decode_vote_request(bytes: &[u8]) -> postcard::Result<VoteRequest<TypeConfig>> {
+pub fn decode_vote_request(bytes: &[u8]) -> Result<VoteRequest<TypeConfig>, DecodeError> {
     let ((vote, last_log_id), rest) = postcard::take_from_bytes(bytes)?;
     let leadership_transfer_from = if rest.is_empty() { None } else { postcard::from_bytes(rest)? };
     Ok(VoteRequest { vote, last_log_id, leadership_transfer_from })
 }
 
 /// Encodes a response as the `Ok` of a result, which is what older releases expect.
-pub fn encode_response(response: &impl Serialize) -> postcard::Result<Bytes> {
+pub fn encode_response(response: &impl Serialize) -> Result<Bytes, EncodeError> {
     super::encode(&Ok::<_, ()>(response))
 }
 
 /// Decodes a response. `None` stands for the error of an older release, whose replica has stopped.
-pub fn decode_response<T: DeserializeOwned>(bytes: &[u8]) -> postcard::Result<Option<T>> {
+pub fn decode_response<T: DeserializeOwned>(bytes: &[u8]) -> Result<Option<T>, DecodeError> {
     postcard::from_bytes::<Result<T, ()>>(bytes).map(Result::ok)
 }
 
@@ -73,7 +77,7 @@ mod tests {
         let mut request = VoteRequest::new(Vote::new(7, 3), Some(log_id(6, 2, 100)));
         assert_eq!(decode_vote_request(&old_request).unwrap(), request);
         request.leadership_transfer_from = Some(Vote::new_committed(6, 2));
-        let encoded = postcard::to_stdvec(&request).unwrap();
+        let encoded = postcard::to_vec(&request).unwrap();
         assert!(encoded.starts_with(&old_request));
         assert_eq!(decode_vote_request(&encoded).unwrap(), request);
 

@@ -134,8 +134,7 @@ impl Node {
     ) -> Result<Vec<PartitionView>, Error> {
         let request = v1::ReadPartitionsRequest {
             partitions,
-            reads: postcard::to_allocvec(reads)
-                .map_err(|error| Error::internal(error.to_string()))?,
+            reads: postcard::to_vec(reads).map_err(|error| Error::internal(error.to_string()))?,
             confirmed: freshness != Freshness::Local,
             only_led: freshness == Freshness::Leader,
         };

@@ -150,7 +150,7 @@ impl Services {
     async fn raft_call<Q, A: Serialize, E: ToString>(
         &self,
         message: v1::RaftMessage,
-        decode: fn(&[u8]) -> postcard::Result<Q>,
+        decode: fn(&[u8]) -> Result<Q, wire::DecodeError>,
         call: impl AsyncFnOnce(Partition, Q) -> Result<A, E>,
     ) -> Result<Response<v1::RaftMessage>, Status> {
         let replica = self

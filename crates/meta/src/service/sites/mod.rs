@@ -36,7 +36,7 @@ pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Error> {
 }
 
 fn respond(value: &impl Serialize) -> Result<v1::SiteRecord, RequestError> {
-    let record = postcard::to_stdvec(value).map_err(|error| Error::internal(error.to_string()))?;
+    let record = postcard::to_vec(value).map_err(|error| Error::internal(error.to_string()))?;
     Ok(v1::SiteRecord { record })
 }
 

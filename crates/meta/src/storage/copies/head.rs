@@ -122,7 +122,7 @@ impl Head {
 
     /// Overwrites the older head file, durably. Returns the bytes that were written.
     pub fn write(&self, disk: &dyn Disk, copy: &Path) -> io::Result<Vec<u8>> {
-        let bytes = frame(&postcard::to_stdvec(self).map_err(io::Error::other)?);
+        let bytes = frame(&postcard::to_vec(self).map_err(io::Error::other)?);
         let path = Self::path(copy, self.number);
         let is_new = !disk.exists(&path)?;
         let file =

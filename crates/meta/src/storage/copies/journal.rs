@@ -94,7 +94,7 @@ impl Journal {
             time: cut.label.time,
             log: &segment.read(self.segment_length, bytes)?,
         };
-        let framed = frame(&postcard::to_stdvec(&record).map_err(io::Error::other)?);
+        let framed = frame(&postcard::to_vec(&record).map_err(io::Error::other)?);
         if framed.len() as u64 > room {
             return Ok(false);
         }
@@ -148,5 +148,5 @@ pub fn replay(
 /// an old record can pass for a record.
 fn head_id(head: &Head) -> io::Result<[u8; 32]> {
     let fields = (head.number, &head.label.position.history, &head.log);
-    Ok(blake3::hash(&postcard::to_stdvec(&fields).map_err(io::Error::other)?).into())
+    Ok(blake3::hash(&postcard::to_vec(&fields).map_err(io::Error::other)?).into())
 }

@@ -58,7 +58,7 @@ impl LastPass {
         if partition.is_closed() {
             return Ok(());
         }
-        let bytes = postcard::to_stdvec(&self).map_err(io::Error::other)?;
+        let bytes = postcard::to_vec(&self).map_err(io::Error::other)?;
         node.wal.put_later(partition.id().0, REGISTER, bytes.into()).await.map_err(io::Error::other)
     }
 }

@@ -1,7 +1,7 @@
 //! Containers as their account lists them.
 
 use crate::{
-    ContainerCounters, Fatal, Reserved,
+    ContainerCounters, Fatal, Reserved, codec,
     kv::{Record, RecordKey, RecordKind, key::KeyParser, malformed_key},
 };
 use model::{AccountName, ContainerName};
@@ -18,23 +18,20 @@ pub(crate) struct ListedContainer {
 impl Record for ListedContainer {
     const FORMAT: u8 = 2;
 
-    fn encode(&self) -> postcard::Result<Vec<u8>> {
+    fn encode(&self) -> codec::Encoded {
         encode_dated(self, self.created)
     }
 
-    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
+    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> codec::Rest<'a> {
         read_date(&mut self.created, format, bytes)
     }
 }
 
 /// The value of a record whose format 2 adds the time of a container's creation.
-pub(super) fn encode_dated(
-    record: &impl Serialize,
-    created: Option<u64>,
-) -> postcard::Result<Vec<u8>> {
+pub(super) fn encode_dated(record: &impl Serialize, created: Option<u64>) -> codec::Encoded {
     match created {
-        Some(created) => postcard::to_extend(&(record, created, None::<Reserved>), vec![2]),
-        None => postcard::to_extend(record, vec![1]),
+        Some(created) => codec::in_format(2, &(record, created, None::<Reserved>)),
+        None => codec::in_format(1, record),
     }
 }
 
@@ -43,7 +40,7 @@ pub(super) fn read_date<'a>(
     created: &mut Option<u64>,
     format: u8,
     bytes: &'a [u8],
-) -> postcard::Result<&'a [u8]> {
+) -> codec::Rest<'a> {
     if format == 1 {
         return Ok(bytes);
     }

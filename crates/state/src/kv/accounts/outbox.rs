@@ -3,7 +3,7 @@
 
 use super::listing;
 use crate::{
-    ContainerCounters,
+    ContainerCounters, codec,
     kv::{Record, RecordKey, RecordKind},
 };
 use model::{AccountName, ContainerId, ContainerName};
@@ -26,11 +26,11 @@ pub(crate) struct OutboxPointer(pub(crate) u64);
 impl Record for OutboxEntry {
     const FORMAT: u8 = 2;
 
-    fn encode(&self) -> postcard::Result<Vec<u8>> {
+    fn encode(&self) -> codec::Encoded {
         listing::encode_dated(self, self.created)
     }
 
-    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
+    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> codec::Rest<'a> {
         listing::read_date(&mut self.created, format, bytes)
     }
 }

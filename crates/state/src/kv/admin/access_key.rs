@@ -1,7 +1,7 @@
 //! Access keys, their index by user, the IDs of deleted keys, and the master key (only in the directory).
 
 use crate::{
-    Fatal, LogTime, Reserved, added,
+    Fatal, LogTime, Reserved, added, codec,
     kv::{Record, RecordKey, RecordKind, get, key::KeyParser, malformed_key},
 };
 use kvstore::Read;
@@ -85,15 +85,15 @@ pub(crate) struct MasterKey(pub(crate) Vec<Sealed>);
 impl Record for AccessKeyRecord {
     const FORMAT: u8 = 3;
 
-    fn encode(&self) -> postcard::Result<Vec<u8>> {
+    fn encode(&self) -> codec::Encoded {
         if self.expiry.is_none() && !self.is_created_by_user {
             return added::encode(self, self.by_user);
         }
         let extension: KeyExtension = (self.by_user, self.expiry, self.is_created_by_user, None);
-        postcard::to_extend(&(self, extension), vec![3])
+        codec::in_format(3, &(self, extension))
     }
 
-    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
+    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> codec::Rest<'a> {
         if format < 3 {
             return added::read_rest(&mut self.by_user, format, bytes);
         }

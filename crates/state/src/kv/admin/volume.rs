@@ -1,7 +1,7 @@
 //! Volumes by number, and their numbers by identity (only in the directory).
 
 use crate::{
-    added,
+    added, codec,
     kv::{Record, RecordKey, RecordKind},
 };
 use model::{Administrative, Liveness, Location, Standing, VolumeId};
@@ -35,11 +35,11 @@ pub(crate) struct VolumeNumber(pub(crate) VolumeId);
 impl Record for VolumeRecord {
     const FORMAT: u8 = 2;
 
-    fn encode(&self) -> postcard::Result<Vec<u8>> {
+    fn encode(&self) -> codec::Encoded {
         added::encode(self, self.history.clone())
     }
 
-    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
+    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> codec::Rest<'a> {
         added::read_rest(&mut self.history, format, bytes)
     }
 }

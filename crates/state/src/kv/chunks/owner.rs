@@ -1,7 +1,7 @@
 //! Which version, part or pack a blob became. Written and removed in the batch of that record.
 
 use crate::{
-    DamagedChunk, Failure, Fatal, PartId, added,
+    DamagedChunk, Failure, Fatal, PartId, added, codec,
     kv::{
         Record, RecordKey, RecordKind, get,
         key::KeyParser,
@@ -35,11 +35,11 @@ pub struct BlobOwner {
 impl Record for BlobOwner {
     const FORMAT: u8 = 2;
 
-    fn encode(&self) -> postcard::Result<Vec<u8>> {
+    fn encode(&self) -> codec::Encoded {
         added::encode(self, self.part)
     }
 
-    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
+    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> codec::Rest<'a> {
         added::read_rest(&mut self.part, format, bytes)
     }
 }

@@ -3,6 +3,7 @@
 use crate::{
     LogTime, PackCursor, PartCursor, ScanCursor,
     added::{self, AddedField},
+    codec,
     kv::{Record, RecordKey, RecordKind},
 };
 use model::VolumeId;
@@ -33,17 +34,15 @@ pub struct VolumeScan {
 impl Record for VolumeScan {
     const FORMAT: u8 = 2;
 
-    fn encode(&self) -> postcard::Result<Vec<u8>> {
+    fn encode(&self) -> codec::Encoded {
         match self.packs {
             // Stored in the reserved option after the parts.
-            Some(_) => {
-                postcard::to_extend(&(self, Some((self.parts, AddedField(self.packs)))), vec![2])
-            }
+            Some(_) => codec::in_format(2, &(self, Some((self.parts, AddedField(self.packs))))),
             None => added::encode(self, self.parts),
         }
     }
 
-    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
+    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> codec::Rest<'a> {
         if format == 1 {
             return Ok(bytes);
         }

@@ -3,6 +3,7 @@
 use crate::{
     Date, Fatal, LogTime,
     added::AddedField,
+    codec,
     error::ApplyError,
     kv::{Record, RecordKey, RecordKind, containers::history::LostHistory, get},
     reason::Reason,
@@ -81,7 +82,7 @@ pub(crate) struct SnapshotOrigin {
 impl Record for ContainerRecord {
     const FORMAT: u8 = 2;
 
-    fn encode(&self) -> postcard::Result<Vec<u8>> {
+    fn encode(&self) -> codec::Encoded {
         let has_added = self.role != ContainerRole::default() || !self.lost_history.0.is_empty();
         let added = has_added
             .then(|| (self.role, AddedField((self.lost_history.clone(), self.role.fenced))));
@@ -89,12 +90,12 @@ impl Record for ContainerRecord {
         let extension: Option<ContainerExtension> =
             has_extension.then(|| (self.uploading, self.configurations.clone(), added));
         match self.format1_ids {
-            Some(old) => postcard::to_extend(&(self, old, self.lock, extension), vec![2]),
-            None => postcard::to_extend(self, vec![1]),
+            Some(old) => codec::in_format(2, &(self, old, self.lock, extension)),
+            None => codec::in_format(1, self),
         }
     }
 
-    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
+    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> codec::Rest<'a> {
         if format == 1 {
             return Ok(bytes);
         }

@@ -1,7 +1,7 @@
 //! Events that wait for delivery, by container and in the order of the log.
 
 use crate::{
-    Date, Fatal, added,
+    Date, Fatal, added, codec,
     kv::{Record, RecordKey, RecordKind, between, get, key::KeyParser, malformed_key},
 };
 use kvstore::{Pairs, Read};
@@ -25,11 +25,11 @@ pub(crate) struct EventRecord {
 impl Record for EventRecord {
     const FORMAT: u8 = 2;
 
-    fn encode(&self) -> postcard::Result<Vec<u8>> {
+    fn encode(&self) -> codec::Encoded {
         added::encode(self, self.alias.as_ref())
     }
 
-    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
+    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> codec::Rest<'a> {
         added::read_rest(&mut self.alias, format, bytes)
     }
 }

@@ -1,7 +1,7 @@
 //! Jobs of containers, and their index by the time at which they are due.
 
 use crate::{
-    Fatal, LogTime, added,
+    Fatal, LogTime, added, codec,
     kv::{Record, RecordKey, RecordKind, get, key::KeyParser, malformed_key},
 };
 use kvstore::Read;
@@ -23,11 +23,11 @@ pub(crate) struct JobRecord {
 impl Record for JobRecord {
     const FORMAT: u8 = 2;
 
-    fn encode(&self) -> postcard::Result<Vec<u8>> {
+    fn encode(&self) -> codec::Encoded {
         added::encode(self, self.failing_since)
     }
 
-    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
+    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> codec::Rest<'a> {
         added::read_rest(&mut self.failing_since, format, bytes)
     }
 }

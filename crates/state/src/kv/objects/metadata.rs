@@ -5,6 +5,7 @@ use super::version::VersionRecord;
 use crate::{
     Date, Fatal, UnixSeconds,
     added::AddedField,
+    codec,
     kv::{Record, RecordKey, decode, get, put},
     txn::Txn,
 };
@@ -49,17 +50,17 @@ pub(crate) struct DatedAttributes {
 impl Record for MetadataRecord {
     const FORMAT: u8 = 3;
 
-    fn encode(&self) -> postcard::Result<Vec<u8>> {
+    fn encode(&self) -> codec::Encoded {
         match &self.more {
             Some(more @ (.., AddedField(access))) if !access.earlier.is_empty() => {
-                postcard::to_extend(&(self, more, &access.earlier), vec![3])
+                codec::in_format(3, &(self, more, &access.earlier))
             }
-            Some(more) => postcard::to_extend(&(self, more), vec![2]),
-            None => postcard::to_extend(self, vec![1]),
+            Some(more) => codec::in_format(2, &(self, more)),
+            None => codec::in_format(1, self),
         }
     }
 
-    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
+    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> codec::Rest<'a> {
         if format == 1 {
             return Ok(bytes);
         }

@@ -2,7 +2,7 @@
 //! `RecordKind::Head`.
 
 use crate::{
-    Date, Fatal, LockClock, Reserved, SmallVersion, UnixSeconds,
+    Date, Fatal, LockClock, Reserved, SmallVersion, UnixSeconds, codec,
     kv::{
         Record, RecordKey, RecordKind, decode, get, key::KeyParser, malformed_key,
         partition::PartitionRecord, scan,
@@ -145,10 +145,10 @@ pub(crate) struct ExtentRecord {
 impl Record for VersionRecord {
     const FORMAT: u8 = 4;
 
-    fn encode(&self) -> postcard::Result<Vec<u8>> {
+    fn encode(&self) -> codec::Encoded {
         let Some(links) = self.links else {
             let flat = Self { media_type: self.flat_media_type(), ..self.clone() };
-            return postcard::to_extend(&(flat, UNUSED), vec![1]);
+            return codec::in_format(1, &(flat, UNUSED));
         };
         let rest = (links, self.lock, &self.notes, &self.checksum, self.copied_pointer);
         // The owner, the overhead, the foreign attributes, the two times and `mirror_hash` are each in the reserved
@@ -164,22 +164,22 @@ impl Record for VersionRecord {
         let added = (self.owner.is_some() || has_more).then_some((&self.owner, more));
         if self.timeline != Timeline::default() {
             let history = (&self.authorship, &self.timeline, None::<Reserved>);
-            return postcard::to_extend(&(self, rest, added, history), vec![4]);
+            return codec::in_format(4, &(self, rest, added, history));
         }
         match &self.authorship {
             Some(authorship) => {
-                postcard::to_extend(&(self, rest, added, authorship, None::<Reserved>), vec![3])
+                codec::in_format(3, &(self, rest, added, authorship, None::<Reserved>))
             }
-            None => postcard::to_extend(&(self, rest, added), vec![2]),
+            None => codec::in_format(2, &(self, rest, added)),
         }
     }
 
-    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
+    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> codec::Rest<'a> {
         if format == 1 {
             let (media_type, notes) = Notes::split(&self.media_type);
             self.media_type.truncate(media_type.len());
             self.notes = notes;
-            return bytes.strip_prefix(&UNUSED).ok_or(postcard::Error::DeserializeBadEncoding);
+            return bytes.strip_prefix(&UNUSED).ok_or(postcard::DeserializerError::TrailingBytes);
         }
         let ((links, lock, notes, checksum, copied_pointer, added), rest) =
             postcard::take_from_bytes(bytes)?;

@@ -1,7 +1,7 @@
 //! Inline data that is not packed yet, by sequence number.
 
 use crate::{
-    Fatal, LogTime, Reserved,
+    Fatal, LogTime, Reserved, codec,
     kv::{
         Record, RecordKey, RecordKind, between, key::KeyParser, malformed_key,
         partition::SmallCounters,
@@ -30,12 +30,12 @@ pub(crate) struct InlineRecord {
 }
 
 impl Record for InlineRecord {
-    fn encode(&self) -> postcard::Result<Vec<u8>> {
-        Ok([&postcard::to_extend(self, vec![1])?[..], &self.bytes[..]].concat())
+    fn encode(&self) -> codec::Encoded {
+        Ok([&codec::in_format(1, self)?[..], &self.bytes[..]].concat())
     }
 
-    fn read_rest<'a>(&mut self, _format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
-        bytes.get(self.size..).ok_or(postcard::Error::DeserializeUnexpectedEnd)
+    fn read_rest<'a>(&mut self, _format: u8, bytes: &'a [u8]) -> codec::Rest<'a> {
+        codec::skip(bytes, self.size)
     }
 }
 

@@ -2,7 +2,7 @@
 //! time: the pending names and the failed ones. Only [`Queue`] changes these records, so they agree with its counts.
 
 use crate::{
-    Fatal, LogTime,
+    Fatal, LogTime, codec,
     kv::{self, IndexEntry, Record, RecordKey, RecordKind, key::KeyParser, malformed_key},
     txn::Txn,
 };
@@ -28,15 +28,15 @@ pub(crate) struct ChangePointer {
 impl Record for ChangePointer {
     const FORMAT: u8 = 3;
 
-    fn encode(&self) -> postcard::Result<Vec<u8>> {
+    fn encode(&self) -> codec::Encoded {
         match (self.changed, self.lowest) {
-            (Some(changed), Some(lowest)) => postcard::to_extend(&(self, changed, lowest), vec![3]),
-            (Some(changed), None) => postcard::to_extend(&(self, changed), vec![2]),
-            (None, _) => postcard::to_extend(self, vec![1]),
+            (Some(changed), Some(lowest)) => codec::in_format(3, &(self, changed, lowest)),
+            (Some(changed), None) => codec::in_format(2, &(self, changed)),
+            (None, _) => codec::in_format(1, self),
         }
     }
 
-    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
+    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> codec::Rest<'a> {
         if format == 1 {
             return Ok(bytes);
         }

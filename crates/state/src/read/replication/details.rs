@@ -225,8 +225,7 @@ impl PageBuilder<'_> {
         };
         let fields_of_variable_size =
             (name, &description, &grants, &record.foreign, &record.timeline);
-        self.bytes +=
-            postcard::experimental::serialized_size(&fields_of_variable_size).unwrap_or(0);
+        self.bytes += postcard::serialized_size(&fields_of_variable_size).unwrap_or(0);
         self.bytes += data.as_ref().map_or(0, |data| data.len());
         self.page.versions.push(VersionDetails {
             null: self.reader.is_stored_null(name, newest, version, &record)?,

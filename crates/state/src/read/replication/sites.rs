@@ -135,7 +135,7 @@ fn with_digest(
     item: SharedItem,
     secret: Option<Sealed>,
 ) -> Result<LocalItem, Fatal> {
-    let bytes = postcard::to_stdvec(&(&item, &secret))
+    let bytes = postcard::to_vec(&(&item, &secret))
         .map_err(|error| Fatal::Entry { reason: format!("{name} cannot be encoded: {error}") })?;
     Ok(LocalItem { item, secret, digest: Hash(blake3::hash(&bytes).into()) })
 }

@@ -130,7 +130,7 @@ async fn lock_request(request: &UserRequest, address: VersionAddress<'_>) -> Res
 fn retention(request: &UserRequest) -> Result<Retention> {
     let until = request
         .required::<Date>("until")?
-        .to_zoned(TimeZone::UTC)
+        .to_zoned_datetime(TimeZone::UTC)
         .map_err(ConsoleError::invalid)?;
     let until = u64::try_from(until.timestamp().as_second())
         .ok()

@@ -116,7 +116,7 @@ impl SnapshotEncoder {
     }
 
     fn with_header(format: SnapshotFormat, header: &impl Serialize) -> io::Result<Self> {
-        let header = postcard::to_stdvec(header).map_err(io::Error::other)?;
+        let header = postcard::to_vec(header).map_err(io::Error::other)?;
         let pending =
             Some([format.magic(), &(header.len() as u32).to_le_bytes()[..], &header].concat());
         Ok(Self { format, pending, hash: blake3::Hasher::new() })

@@ -34,7 +34,7 @@ fn sample() -> Head {
 }
 
 fn body(head: &Head) -> Vec<u8> {
-    postcard::to_stdvec(head).unwrap()
+    postcard::to_vec(head).unwrap()
 }
 
 #[test]

@@ -68,9 +68,8 @@ impl ObjectRevisions<'_> {
 /// Adds attributes within the limits. Those that lasted the shortest time go first, so that a burst of changes does not
 /// displace the state before it.
 fn keep(earlier: &mut Vec<DatedAttributes>, new: DatedAttributes) {
-    let bytes = |dated: &DatedAttributes| {
-        postcard::experimental::serialized_size(dated).unwrap_or(MAX_EARLIER_BYTES)
-    };
+    let bytes =
+        |dated: &DatedAttributes| postcard::serialized_size(dated).unwrap_or(MAX_EARLIER_BYTES);
     if bytes(&new) > MAX_EARLIER_BYTES {
         return;
     }
