@@ -19,13 +19,9 @@ run_conda() {
     "$directory/bin/$2" "${@:3}"
 }
 
-# Puts a Rust on the PATH that also compiles for aarch64. A standard library works only with the compiler that built
-# it, so both are installed.
+# Lets the Rust toolchain compile for aarch64.
 use_cross_rust() {
-    local version=1.94.0
-    local directory=$tool_cache/rust-aarch64-$version
-    install_conda "$directory" "rust=$version" "rust-std-aarch64-unknown-linux-gnu=$version"
-    export PATH=$directory/bin:$PATH
+    rustup target add aarch64-unknown-linux-gnu
     export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=aarch64-linux-gnu-gcc
 }
 
