@@ -37,7 +37,7 @@ pub fn deletes_objects(config: &S3BucketConfig) -> bool {
 }
 
 /// Whether a configuration has lifecycle rules with transitions.
-pub fn has_transitions(config: &S3BucketConfig) -> bool {
+fn has_transitions(config: &S3BucketConfig) -> bool {
     matches!(config, S3BucketConfig::Lifecycle(rules) if rules.has_transitions())
 }
 

@@ -17,7 +17,7 @@ fn plan_in(state: &ObservedState, fields: &str) -> anyhow::Result<Vec<String>> {
 
 /// A store in which `fields` were applied.
 fn store_with(fields: &str) -> ObservedState {
-    let mut state = ObservedState { has_iam: true, ..store(|_| {}) };
+    let mut state = store(|_| {});
     for declared in parse(&format!("[account.default]\n{fields}")).unwrap().identities {
         let mut identity = Identity::new(declared.name.clone());
         declared.apply_to(&mut identity, 1);
@@ -101,5 +101,4 @@ fn invalid_identities_are_reported_with_their_lines() {
     ] {
         assert_rejected(plan_in(&store_with(TEAM), fields), expected);
     }
-    assert_rejected(plan_in(&store(|_| {}), TEAM), "cairn cluster upgrade");
 }

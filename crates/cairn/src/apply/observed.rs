@@ -1,7 +1,6 @@
 //! Reads the part of the store's state that declarations concern.
 
 use super::{
-    bucket_config,
     declarations::{Declarations, DeclaredBucket},
     statements::Statements,
 };
@@ -9,7 +8,7 @@ use client::{Client, Error};
 use model::{
     AccessKey, AccessKeyId, AccountName, Claim, Container, ContainerName, DocumentKind, ErrorKind,
     Identity, IdentityKind, IdentityName, PolicyName, Properties, ReplicationStatus, Role,
-    UserName, level,
+    UserName,
 };
 use s3::{
     access::{Policy, Principal, arn},
@@ -23,10 +22,6 @@ pub struct ObservedState {
     pub storage_policies: Vec<PolicyName>,
     /// The storage policies below the cluster's minimum parity.
     pub forbidden_policies: Vec<PolicyName>,
-    /// Read only if lifecycle transitions or replication are declared.
-    pub feature_level: u32,
-    /// Whether the cluster has the feature level of IAM.
-    pub has_iam: bool,
     /// All identities of the accounts that have declared identities, or principals in a declared bucket policy.
     pub identities: BTreeMap<IdentityName, Identity>,
     /// The existing accounts among those that are declared, or are principals of a declared policy.
@@ -68,28 +63,11 @@ impl ObservedState {
             forbidden_policies: names.filter(|name| !goals.allows(&map, name)).cloned().collect(),
             storage_policies: map.policies.iter().map(|policy| policy.name.clone()).collect(),
             users: users.into_iter().map(|user| (user.name, user.role)).collect(),
-            keys_created_by_users: created_by_users.map(|details| details.id.clone()).collect(),
+            keys_created_by_users: created_by_users.map(|key| key.id.clone()).collect(),
             keys: keys.into_iter().map(|key| (key.id.clone(), key)).collect(),
-            has_iam: client.cluster().features().await?.level >= level::IAM,
             ..Self::default()
         };
-        let has_transitions = |bucket: &DeclaredBucket| {
-            bucket
-                .configs
-                .values()
-                .flatten()
-                .any(|config| bucket_config::has_transitions(&config.parsed))
-        };
-        if declarations
-            .buckets
-            .iter()
-            .any(|bucket| has_transitions(bucket) || bucket.has_replication())
-        {
-            state.feature_level = gateway::query_level(client).await?;
-        }
-        if state.has_iam {
-            state.read_identities(client, declarations).await?;
-        }
+        state.read_identities(client, declarations).await?;
         state.compare_secrets(client, declarations).await?;
         let mut accounts: BTreeSet<_> =
             declarations.accounts.iter().map(|account| &account.name).collect();

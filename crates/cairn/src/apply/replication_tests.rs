@@ -2,16 +2,13 @@ use super::{
     observed::ObservedState,
     tests::{assert_rejected, bucket, logs, plan, store},
 };
-use model::{Peer, ReplicationStatus, level};
+use model::{Peer, ReplicationStatus};
 
 const RULE: &str = "replication.to = 'b'";
 const REPLICA: &str = "replica.user = 's3-admin'";
 
 fn store_with(objects: u64) -> ObservedState {
-    ObservedState {
-        feature_level: level::REPLICATION,
-        ..store(|container| container.objects = objects)
-    }
+    store(|container| container.objects = objects)
 }
 
 fn steps(fields: &str, state: &ObservedState) -> String {
@@ -32,7 +29,6 @@ fn invalid_fields_are_rejected() {
     ] {
         assert_rejected(bucket(fields), expected);
     }
-    assert_rejected(plan(bucket(RULE), &store(|_| {})), "cairn cluster upgrade");
     assert_rejected(plan(bucket("replica.user = 'nobody'"), &store_with(0)), "default:nobody");
 }
 

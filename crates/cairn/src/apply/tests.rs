@@ -316,7 +316,7 @@ fn a_later_expiry_needs_no_confirmation() {
 }
 
 #[test]
-fn transitions_need_their_class_and_feature_level_but_no_confirmation() {
+fn transitions_need_their_class_but_no_confirmation() {
     let json = r#"{"TransitionDefaultMinimumObjectSize": "all_storage_classes_128K",
         "Rules": [{"Status": "Enabled", "Transitions": [{"Days": 3, "StorageClass": "COLD"}]}]}"#;
     let declared = || {
@@ -328,8 +328,6 @@ fn transitions_need_their_class_and_feature_level_but_no_confirmation() {
         anyhow::Ok(declarations)
     };
     let mut state = store(|logs| logs.objects = 1);
-    assert_rejected(plan(declared(), &state), "cairn cluster upgrade");
-    state.feature_level = model::level::REENCODING;
     assert_rejected(plan(declared(), &state), "no storage class COLD");
     state.storage_policies.push("COLD".parse().unwrap());
     let steps = plan(declared(), &state).unwrap();

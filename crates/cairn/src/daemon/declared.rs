@@ -40,8 +40,6 @@ pub struct Declared {
     /// `HOST/ROLE`. Unlike an address, it is the same at the next start.
     daemon: String,
     role: &'static str,
-    /// The path of `--apply`, or nothing.
-    file: String,
     /// The declarations, with their newest secrets. Locked while they are applied.
     all: tokio::sync::Mutex<Declarations>,
     files: renewal::SecretFiles,
@@ -86,7 +84,6 @@ impl Declared {
         Ok(Self {
             daemon: format!("{}/{role}", host_location()),
             role,
-            file: file.map(|file| file.display().to_string()).unwrap_or_default(),
             key_pair: all.key_pair(),
             has_s3_key: all.users.iter().flat_map(|user| &user.keys).any(|key| !key.is_absent),
             has_storage_policy: all
@@ -161,7 +158,6 @@ impl Declared {
             // Stored digests depend on this key. With another, revoked secrets would count as new.
             cluster_key: keys.daemon.reveal_former(),
             role: self.role,
-            daemon: format!("{} {}", self.daemon, self.file),
         };
         let deadline = Instant::now() + RETRY_TIMEOUT;
         let mut outcome = self.attempt(&run, is_new_store).await;

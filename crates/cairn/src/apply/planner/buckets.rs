@@ -236,7 +236,7 @@ impl<'a> Planner<'a, '_> {
             let mut policies = self.state.storage_policies.clone();
             policies.retain(|policy| !self.state.forbidden_policies.contains(policy));
             rules
-                .check_transitions(&policies, self.state.feature_level)
+                .check_transitions(&policies, model::level::HIGHEST)
                 .map_err(|error| anyhow!(error.message))?;
         }
         let (kind, container) = (config.parsed.kind(), observed.container.as_ref());

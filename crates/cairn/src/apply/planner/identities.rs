@@ -9,14 +9,13 @@ use crate::{
     identity::limits_text,
 };
 use anyhow::{Result, bail, ensure};
-use model::{AccountName, Identity, IdentityKind, IdentityName, iam::built_in_policy, level};
+use model::{AccountName, Identity, IdentityKind, IdentityName, iam::built_in_policy};
 use s3::access::{Policy, Principal, WebTrust, arn};
 use std::collections::BTreeSet;
 
 impl<'a> Planner<'a, '_> {
     pub(super) fn identity(&mut self, declared: &'a DeclaredIdentity) -> Result<()> {
         let (name, kind) = (&declared.name, declared.name.kind);
-        self.require_iam_level("this table")?;
         let current = self.state.identities.get(name);
         let (action, detail) = match self.resulting_identities.get(name) {
             Some(resulting) => {
@@ -94,26 +93,11 @@ impl<'a> Planner<'a, '_> {
         }
     }
 
-    pub(super) fn require_iam_level(&self, subject: &str) -> Result<()> {
-        ensure!(
-            self.state.has_iam,
-            "{subject} needs feature level {}: upgrade all nodes, then run `cairn cluster upgrade`",
-            level::IAM
-        );
-        Ok(())
-    }
-
     /// Rejects a bucket policy with a principal that will not exist once the plan is executed.
     pub(super) fn check_principals(&self, policy: &Policy) -> Result<()> {
-        if policy.needs_iam_level() {
-            self.require_iam_level("the bucket policy")?;
-        }
         let (users, identities) = (self.resulting_users(), &self.resulting_identities);
-        // Gateways of older releases know no account numbers.
         let is_account = |written: Option<&AccountName>, account: Option<&AccountName>| {
-            written == account
-                || self.state.has_iam
-                    && arn::is_account(written.map_or("", AccountName::as_str), account)
+            written == account || arn::is_account(written.map_or("", AccountName::as_str), account)
         };
         for principal in policy.principals() {
             let exists = match principal {

@@ -9,7 +9,7 @@ use crate::apply::{
     step::{BucketChange, Operation, Step},
 };
 use anyhow::{Result, ensure};
-use model::{UserName, level};
+use model::UserName;
 
 impl<'a> Planner<'a, '_> {
     pub(super) fn replication(
@@ -54,11 +54,6 @@ impl<'a> Planner<'a, '_> {
             }
             _ => return Ok(()),
         };
-        ensure!(
-            self.state.feature_level >= level::REPLICATION,
-            "replication needs feature level {}: run `cairn cluster upgrade`",
-            level::REPLICATION
-        );
         let mut step = Step::new(&bucket.origin, Operation::Bucket(bucket, change), detail);
         step.needs_confirmation = is_risky && !self.options.confirmed.contains(name);
         self.steps.push(step);

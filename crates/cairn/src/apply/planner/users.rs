@@ -7,7 +7,6 @@ use crate::apply::{
 };
 use anyhow::{Context, Result, ensure};
 use model::{IdentityName, Role, UserKey, UserName};
-use s3::access::Policy;
 use std::collections::BTreeMap;
 
 impl<'a> Planner<'a, '_> {
@@ -95,11 +94,6 @@ impl<'a> Planner<'a, '_> {
                 let detail = format!("which {holder} created with the declared ID");
                 self.steps.push(Step::new(&key.origin, delete, detail));
             }
-        }
-        if let Some(Some(text)) = &key.policy
-            && Policy::parse_for_key(text).is_ok_and(|policy| policy.needs_iam_level())
-        {
-            self.require_iam_level("the key's policy")?;
         }
         if key.replaces_older {
             let created = current.map_or(u64::MAX, |current| current.created);

@@ -67,13 +67,6 @@ impl History {
         (key(&unrecorded(role)), digest(true))
     }
 
-    /// In a store that an earlier release may still use, a daemon without a record has last run that release.
-    pub fn note_start_before_upgrade(&mut self, daemon: &str) {
-        let setting = format!("daemon {daemon}");
-        self.assumes_applied |= !self.was_in_effect(&setting, true);
-        self.note_in_effect(&setting, true);
-    }
-
     /// Whether the properties of the system account show that a start has declared a setting.
     pub fn was_declared(stored: &Properties, setting: &str) -> bool {
         stored.contains_key(&key(setting))

@@ -23,10 +23,6 @@ use client::Client;
 use history::History;
 use model::{AccountName, SYSTEM_ACCOUNT, level};
 use safeguards::Guarded;
-use std::ops::RangeInclusive;
-
-/// The feature levels of the releases that applied declarations, and stored no history.
-const LEVELS_WITHOUT_HISTORY: RangeInclusive<u32> = level::MEMBERS..=level::IAM;
 
 /// One daemon's view of the store.
 #[derive(Clone)]
@@ -37,8 +33,6 @@ pub struct StartRun {
     pub cluster_key: String,
     /// `server` or `gateway`.
     pub role: &'static str,
-    /// A name for the daemon and its file, which is the same at its next start.
-    pub daemon: String,
 }
 
 /// The state of the store, and the declarations that a start may apply to it.
@@ -79,11 +73,7 @@ impl StartRun {
     async fn history(&self) -> Result<History> {
         let system = if_found(self.client.show_account(&SYSTEM_ACCOUNT.parse()?).await)?;
         let properties = system.map(|account| account.properties).unwrap_or_default();
-        let mut history = History::new(properties, &self.cluster_key, self.role);
-        if LEVELS_WITHOUT_HISTORY.contains(&self.client.cluster().features().await?.level) {
-            history.note_start_before_upgrade(&self.daemon);
-        }
-        Ok(history)
+        Ok(History::new(properties, &self.cluster_key, self.role))
     }
 
     /// Marks a single server's store for the next daemon of each role that has declarations, if release 0.3 has run the

@@ -25,8 +25,8 @@ pub fn keep(declarations: &Declarations, state: &ObservedState, history: History
     if guard.history.assumes_applied() && !guard.skipped.is_empty() {
         guard.skipped.push(
             "release 0.3 did not record its declarations, so a new one looks like one that an admin \
-             has undone: after `cairn cluster upgrade`, give a new user or key another secret and restart, or \
-             enforce a file with `cairn apply FILE`"
+             has undone: give a new user or key another secret and restart, or enforce a file with \
+             `cairn apply FILE`"
                 .to_owned(),
         );
     }

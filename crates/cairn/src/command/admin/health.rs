@@ -251,7 +251,7 @@ async fn may_stop(
 /// `cairn cluster lost`: the output of `cairn cluster health --lost`, with an exit code that ignores the verdict.
 pub async fn lost(client: &Client, output: Output) -> anyhow::Result<()> {
     let cluster = &client.cluster();
-    // A cluster of release 0.1 has no census, but still lists the objects that its repairs found unreadable.
+    // Without a survey, the cluster still lists the objects that its repairs found unreadable.
     let survey = waiting::poll_survey(cluster, None, output, |_| None).await;
     // The list of an outdated census can contain objects whose volumes have returned.
     let with_census =
@@ -266,7 +266,7 @@ pub async fn lost(client: &Client, output: Output) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Names the buckets whose lost objects another site may have. A cluster without replication answers with an error.
+/// Names the buckets whose lost objects another site may have.
 async fn note_mirrors(client: &Client, objects: &[LostObject], output: Output) {
     let Ok(all) = client.list_replications(None).await else { return };
     let mirrors = all.sources.iter().filter(|it| it.mode == Some(model::ReplicationMode::Mirror));

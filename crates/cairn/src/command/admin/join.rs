@@ -33,7 +33,7 @@ const REDEEM_TIMEOUT: Duration = Duration::from_secs(15);
 struct JoinToken {
     token: OneTimeToken,
     role: MachineRole,
-    /// A replica set other than set 0. The text has `ROLE:SET`, which a release without sets rejects.
+    /// A replica set other than set 0. The text then has `ROLE:SET`.
     set: Option<u32>,
     addresses: Vec<String>,
 }

@@ -104,7 +104,7 @@ struct VolumeView<'a> {
     rebuild: Option<RebuildProgress>,
 }
 
-/// The latest census, refreshed if that is cheap. `None` unless the user is an operator and all nodes run this release.
+/// The latest census, refreshed if that is cheap. `None` unless the user is an operator.
 /// In the client's API, a `Survey` holds the census, and `count` refreshes it.
 pub async fn latest_census(client: &Client) -> Option<Survey> {
     let mut survey = client.cluster().survey().await.ok()?;

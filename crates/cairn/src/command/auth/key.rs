@@ -14,7 +14,6 @@ use crate::{
     output::{Output, Table, printable, time},
 };
 use client::{AccessKeyId, Client, Credentials, SecretKey, UserName, admin::AccessKey};
-use model::level;
 use serde::Serialize;
 use serde_json::json;
 use std::{
@@ -107,7 +106,7 @@ pub async fn run(command: KeyCommand, output: Output) -> anyhow::Result<()> {
 async fn change(client: &Client, args: KeyChange, output: Output) -> anyhow::Result<()> {
     let KeyChange { access_key, disable, enable, policy, no_policy, expires, no_expiry } = args;
     let enabled = (enable || disable).then_some(enable);
-    let policy = read_policy(client, policy).await?;
+    let policy = read_policy(policy).await?;
     let policy = (no_policy || policy.is_some()).then_some(policy);
     let expires = parse_expiry(client, expires.as_deref(), output).await?;
     let keys = client.access_keys();
@@ -157,7 +156,7 @@ async fn create(
     let (id, secret) = key_pair(&args, output).await?;
     let policy = match &limited {
         Some(limited) => Some(limited.policy()?),
-        None => read_policy(client, args.policy).await?,
+        None => read_policy(args.policy).await?,
     };
     if let Some(file) = &args.save {
         check_owner(file, &user)?;
@@ -235,18 +234,12 @@ pub async fn read_policy_file(file: PathBuf) -> anyhow::Result<String> {
 }
 
 /// Reads the access key's S3 policy from a file, and validates it with the parser that gateways use.
-async fn read_policy(client: &Client, file: Option<PathBuf>) -> anyhow::Result<Option<String>> {
+async fn read_policy(file: Option<PathBuf>) -> anyhow::Result<Option<String>> {
     let Some(file) = file else { return Ok(None) };
     let text = read_policy_file(file).await?;
     let policy = s3::access::Policy::parse_for_key(&text)
         .and_then(|policy| policy.check_for_key().map(|()| policy))
         .map_err(|error| usage!("invalid policy: {}", error.message))?;
-    if policy.needs_iam_level() && client.cluster().features().await?.level < level::IAM {
-        return Err(usage!(
-            "the policy needs feature level {}: upgrade all nodes, then run `cairn cluster upgrade`",
-            level::IAM
-        ));
-    }
     Ok(Some(policy.text().to_owned()))
 }
 

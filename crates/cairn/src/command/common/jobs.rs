@@ -50,7 +50,7 @@ impl JobTotals {
         }
     }
 
-    /// Returns `None` for a container without jobs, so that older servers get no request.
+    /// Returns `None` for a container without jobs.
     pub async fn fetch_for_container(
         client: &Client,
         container: &Container,

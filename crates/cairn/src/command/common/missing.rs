@@ -3,9 +3,7 @@
 use super::input;
 use crate::{failure::says_bucket, output::printable};
 use client::{Client, Error};
-use model::{
-    AccountName, ContainerName, ErrorCondition, ErrorKind, Right, Subject, text::shell_word,
-};
+use model::{AccountName, ContainerName, ErrorKind, Right, Subject, text::shell_word};
 use std::{ffi::OsStr, time::Duration};
 use tokio::time::Instant;
 
@@ -112,9 +110,8 @@ async fn other_owner(
         Ok::<_, Error>(Some(claim.account))
     };
     match lookup.await {
-        // A policy may deny the look-up, and a cluster at a low feature level has no reservations.
+        // A policy may deny the look-up.
         Err(Error::Denied(_) | Error::NoSuchContainer(_)) => Ok(None),
-        Err(error) if error.condition() == Some(ErrorCondition::NeedsLevel) => Ok(None),
         owner => owner,
     }
 }

@@ -69,7 +69,7 @@ async fn delete_version(
 ) -> Result<client::requests::Deleted, client::Error> {
     let ObjectContext { client, account, .. } = context;
     if !bypass {
-        // `delete_object` works at every feature level; only the newer `remove_object` can bypass governance.
+        // Only `remove_object` can bypass governance.
         return client.delete_object(account, container, object).version(version).await;
     }
     let remove = client.remove_object(account, container, object).which(Which::Number(version));

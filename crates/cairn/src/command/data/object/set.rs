@@ -139,7 +139,7 @@ async fn change_pointer(
     match (update(context, container, pointer, changes, changes.delete_at).await, current) {
         (Ok(()), Ok(current)) => update(context, container, &current, changes, None).await,
         (Ok(()), Err(Error::NoSuchObject(_))) => Ok(()),
-        // From feature level 2 on, a pointer cannot be updated: the first change of its object removes the pointer.
+        // A pointer that is the newest version cannot be updated: the first change of its object removes it.
         (Err(Error::NoSuchObject(_)), Ok(current)) if pointer.entry.latest => {
             change_pinned(context, container, &current, changes).await
         }
