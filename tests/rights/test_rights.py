@@ -287,7 +287,7 @@ def test_a_swift_archive_counts_against_the_quota_of_its_account(world, quota, m
 
 @pytest.fixture(scope="module")
 def limited(start):
-    return start("--object-rate", str(RATE), "--container-rate", str(RATE))
+    return start("--object-rate", str(RATE), "--bucket-rate", str(RATE))
 
 
 def newcomer(store):

@@ -1,7 +1,7 @@
 """The server of the tests with Swift's clients.
 
 With CAIRN_TEST_SWIFT=http://127.0.0.1:PORT they use a server that already runs. It needs the users of users.json, and
-`--storage-domain example.net`.
+`--swift-domain example.net`.
 """
 
 import json
@@ -51,7 +51,7 @@ def daemon():
     if os.environ.get("CAIRN_TEST_SWIFT"):
         yield None
         return
-    with TemporaryServer(binary(), ["--storage-domain", "example.net"]) as daemon:
+    with TemporaryServer(binary(), ["--swift-domain", "example.net"]) as daemon:
         yield daemon
         early_code = daemon.process.poll()
     assert not daemon.faults()

@@ -55,9 +55,7 @@ fn main() -> ExitCode {
         cli.command,
         Command::Server(_) | Command::Meta(_) | Command::Chunk(_) | Command::Gateway(_)
     );
-    if is_daemon
-        || matches!(cli.command, Command::Join(_) | Command::Restore(_) | Command::Rescue(_))
-    {
+    if is_daemon || matches!(cli.command, Command::Join(_) | Command::Restore(_)) {
         // The key-value engines create their files with the umask's modes.
         rustix::process::umask(rustix::fs::Mode::from_raw_mode(0o077));
     }

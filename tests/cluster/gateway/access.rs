@@ -189,7 +189,7 @@ fn container_sync_is_rejected(gateway: &TestGateway) {
 #[test]
 fn authentication_acls_and_quotas_are_enforced() {
     let scene = Scene::new();
-    let gateway = TestGateway::start(&scene, &["--region", "eu-1"]);
+    let gateway = TestGateway::start(&scene, &["--swift-region", "eu-1"]);
     common_variants_of_auth_urls_work(&gateway);
     every_401_has_a_challenge(&gateway);
     application_credentials_are_users(&gateway);

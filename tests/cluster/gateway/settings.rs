@@ -89,7 +89,7 @@ fn flags_set_the_cdn_address_and_the_rate_limits() {
 
     let mut gateway = gateway;
     assert_eq!(gateway.server.stop().code(), Some(0));
-    let rates = ["--object-rate", "4", "--container-rate", "1"];
+    let rates = ["--object-rate", "4", "--bucket-rate", "1"];
     let mut gateway =
         TestGateway::restart(&scene, &[&["--cdn-listen", "none"], &rates[..]].concat());
     assert_eq!(login(&gateway), None);

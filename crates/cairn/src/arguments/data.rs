@@ -206,7 +206,7 @@ Example: cairn bucket du photos 2026/")]
         containers: Vec<OsString>,
     },
     /// Delete all objects in a bucket, but keep the bucket
-    #[command(visible_alias = "empty")]
+    #[command(name = "empty", visible_alias = "flush")]
     #[command(after_help = "\
 In a versioned bucket, each object only gets a delete marker, and no space is freed. With
 --all-versions, all versions and delete markers are deleted permanently. Locked versions are kept.

@@ -28,7 +28,7 @@ pub(super) const GROUPS: [(&str, &[&str]); 7] = [
             "join",
         ],
     ),
-    ("Recover", &["backup", "restore", "rescue", "recovery"]),
+    ("Recover", &["backup", "restore", "recovery"]),
     ("Other", &["completions", "manual", "help"]),
 ];
 

@@ -63,8 +63,7 @@ pub use object::{
 };
 pub use ready::ReadyCommand;
 pub use recovery::{
-    BackupAction, BackupCommand, RecoveryAction, RecoveryCommand, RescueCommand, RestoreCommand,
-    RestoreOptions,
+    BackupAction, BackupCommand, RecoveryAction, RecoveryCommand, RestoreCommand, RestoreOptions,
 };
 pub use redundancy::{GoalArgs, RedundancyAction, RedundancyCommand};
 pub use remote::{AddRemoteArgs, RemoteAction, RemoteCommand};
@@ -202,10 +201,9 @@ Examples:
     Join(JoinCommand),
     /// Back up the metadata, or verify a backup
     Backup(BackupCommand),
-    /// Create a metadata node from backups, survivors and volumes
+    /// Create a metadata node from what has survived
+    #[command(visible_alias = "rescue")]
     Restore(RestoreCommand),
-    /// Create a metadata node from the volumes alone
-    Rescue(RescueCommand),
     /// Monitor and finish the recovery that follows a restore
     Recovery(RecoveryCommand),
     /// List and define storage policies

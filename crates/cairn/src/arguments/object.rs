@@ -139,7 +139,7 @@ Example: cairn object change-policy photos 2026/cat.jpg THREECOPIES --wait 10m")
     /// Copy an object as a hard link, which shares the data and uses no extra space
     Link(LinkArgs),
     /// Permanently delete the data of objects, but keep their metadata
-    #[command(visible_alias = "discard-data")]
+    #[command(name = "discard-data", visible_alias = "drain")]
     #[command(after_help = "\
 The object is still listed, with its size and properties, but can no longer be downloaded.
 

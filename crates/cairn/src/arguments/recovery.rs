@@ -54,7 +54,8 @@ pub enum BackupAction {
 #[command(after_help = "\
 Pass all that has survived. Each partition gets its newest state, and the command says which
 buckets go back in time. It refuses if a missing host or an unreadable source may have a newer
-state. If no backup is left at all, pass the volumes with --without-backup.
+state. The volumes hold a daily backup of the metadata, and a single server's copies of it. If no
+backup is left at all, pass the volumes with --without-backup.
 
 Volumes switch to the new node only when the old metadata nodes are unreachable, so a test restore
 does not harm a running cluster.
@@ -69,25 +70,6 @@ pub struct RestoreCommand {
     /// Backup files, data directories of stopped nodes, directories of volumes that no running server uses, or addresses
     /// of chunk servers
     #[arg(id = "file", required = true, value_name = "SOURCE")]
-    pub sources: Vec<PathBuf>,
-    #[command(flatten)]
-    pub options: RestoreOptions,
-}
-
-/// `cairn rescue`.
-#[derive(Debug, Args)]
-#[command(after_help = "\
-A cluster stores a metadata backup on its own volumes every day. This command finds the newest one
-and restores it, or the newer copy of the metadata that a single server keeps on its data disks.
-`cairn restore` does the same with the same sources.
-
-Examples:
-  cairn rescue /disks/a /disks/b /disks/c --data /var/lib/cairn/meta --address meta1:7800
-  cairn rescue chunk1:7810 chunk2:7810 --secret /etc/cairn/secret --data /var/lib/cairn/meta \\
-      --address meta1:7800")]
-pub struct RescueCommand {
-    /// Directories of volumes that no running server uses, or addresses of chunk servers
-    #[arg(required = true, value_name = "SOURCE")]
     pub sources: Vec<PathBuf>,
     #[command(flatten)]
     pub options: RestoreOptions,

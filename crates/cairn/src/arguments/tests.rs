@@ -205,11 +205,8 @@ fn aliases_parse_like_the_original_names() {
         ("cairn user set u --password-file f", "cairn user set u --key-file f"),
         ("cairn user set u --ask-password", "cairn user set u --ask-key"),
         ("cairn user set u --new-password", "cairn user set u --new-key"),
+        ("cairn restore a --data d --address h:1", "cairn rescue a --data d --address h:1"),
         ("cairn storage-policy list", "cairn policy list"),
-        ("cairn server --swift-url http://a", "cairn server --public-url http://a"),
-        ("cairn server --swift-region a,b", "cairn server --region a,b"),
-        ("cairn gateway --swift-domain a.test", "cairn gateway --storage-domain a.test"),
-        ("cairn gateway --bucket-rate 5", "cairn gateway --container-rate 5"),
     ] {
         assert_eq!(parsed(alias), parsed(original));
     }

@@ -61,7 +61,6 @@ pub async fn run(command: Command, output: Output) -> anyhow::Result<Exit> {
         Command::Join(command) => join::join(command, output).await?,
         Command::Backup(command) => backup::backup(command, output).await?,
         Command::Restore(command) => restore::run(command.sources, command.options, output).await?,
-        Command::Rescue(command) => restore::rescue(command, output).await?,
         Command::Recovery(command) => recovery::run(command, output).await?,
         Command::Policy(command) => policy::run(command, output).await?,
         Command::User(command) => user::run(command, output).await?,

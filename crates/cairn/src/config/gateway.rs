@@ -59,7 +59,7 @@ section! {
     pub struct HttpFlags {
         /// Public URL of the Swift API behind a proxy [default: the URL that the client logged in
         /// at]
-        #[arg(long = "swift-url", alias = "public-url", value_name = "URL",
+        #[arg(long = "swift-url", value_name = "URL",
               variable = "CAIRN_PUBLIC_URL")]
         public_url: Option<String>,
         /// Address or network of a proxy whose X-Forwarded-For header is believed; may be repeated
@@ -86,7 +86,7 @@ section! {
         hash_downloads: Option<bool>,
         /// Maximum bucket creations and deletions per second, per account and gateway [default:
         /// unlimited]
-        #[arg(long = "bucket-rate", alias = "container-rate", value_name = "NUMBER",
+        #[arg(long = "bucket-rate", value_name = "NUMBER",
               variable = "CAIRN_CONTAINER_RATE")]
         container_rate: Option<NonZeroU32>,
         /// Maximum object writes and deletions per second, per bucket and gateway [default:
@@ -94,12 +94,12 @@ section! {
         #[arg(long, value_name = "NUMBER", variable = "CAIRN_OBJECT_RATE")]
         object_rate: Option<NonZeroU32>,
         /// Domain for virtual-hosted Swift URLs, as in bucket.AUTH-account.DOMAIN; may be repeated
-        #[arg(long = "swift-domain", alias = "storage-domain", value_name = "DOMAIN",
+        #[arg(long = "swift-domain", value_name = "DOMAIN",
               variable = "CAIRN_STORAGE_DOMAINS", list())]
         storage_domains: Vec<String>,
         /// Region of the Swift API in the OpenStack service catalog (OS_REGION_NAME); may be
         /// repeated; ORD is always included
-        #[arg(long = "swift-region", alias = "region", value_name = "NAME",
+        #[arg(long = "swift-region", value_name = "NAME",
               variable = "CAIRN_REGIONS", list(),
               help_default = Config::default().regions.join(","))]
         regions: Vec<String>,

@@ -204,11 +204,11 @@ fn invalid_gateway_settings_are_rejected() {
         "--idle-timeout 0s",
         "--idle-timeout 999ms",
         "--swift-token-lifetime 0s",
-        "--public-url objects.example.com",
-        "--public-url https://",
-        "--public-url ftp://objects.example.com",
-        "--public-url https://objects.example.com/a?b=c",
-        "--public-url https://objects.example.com/#a",
+        "--swift-url objects.example.com",
+        "--swift-url https://",
+        "--swift-url ftp://objects.example.com",
+        "--swift-url https://objects.example.com/a?b=c",
+        "--swift-url https://objects.example.com/#a",
         "--cdn-url objects.example.com",
     ];
     for line in invalid {
@@ -220,7 +220,7 @@ fn invalid_gateway_settings_are_rejected() {
         );
     }
     let configured = server(
-        "cairn server --public-url https://objects.example.com:8443/a/ --idle-timeout 1s",
+        "cairn server --swift-url https://objects.example.com:8443/a/ --idle-timeout 1s",
         "",
     );
     let gateway = configured.unwrap().gateway;

@@ -318,14 +318,12 @@ fn mentions(message: &str, flag: &str, value: &str) -> bool {
     has_name && flag.contains('-') || value.split(',').map(str::trim).any(has_item)
 }
 
-/// Whether the command line has a flag, under any of its long names.
+/// Whether the command line has a flag.
 fn is_on_command_line(arg: &Arg) -> bool {
-    let mut names = arg.get_all_aliases().unwrap_or_default();
-    names.extend(arg.get_long());
     std::env::args_os().any(|word| {
         let word = word.to_string_lossy();
         let flag = word.split('=').next().unwrap_or_default();
-        names.iter().any(|name| flag.strip_prefix("--") == Some(*name))
+        flag.strip_prefix("--").is_some_and(|name| arg.get_long() == Some(name))
     })
 }
 

@@ -1,4 +1,4 @@
-//! `cairn restore` and `cairn rescue`.
+//! `cairn restore`.
 
 use super::{
     replacement::{Replacement, free_name, is_replaceable},
@@ -6,7 +6,7 @@ use super::{
     sources::{Machine, explain, is_address, is_server, request, shell_words},
 };
 use crate::{
-    arguments::{RescueCommand, RestoreOptions},
+    arguments::RestoreOptions,
     command::common::readiness,
     daemon::{DataDir, restore_server_files, shell_quote},
     failure::usage,
@@ -19,16 +19,6 @@ use futures::future::BoxFuture;
 use model::PolicyName;
 use recovery::restore::{self, Error, Restored};
 use std::path::{Path, PathBuf};
-
-pub async fn rescue(command: RescueCommand, output: Output) -> anyhow::Result<()> {
-    if let Some(source) = command.sources.iter().find(|it| !it.exists() && !is_server(it)) {
-        return Err(usage!(
-            "{} is neither a directory nor an address (HOST:PORT)",
-            source.display()
-        ));
-    }
-    run(command.sources, command.options, output).await
-}
 
 pub async fn run(
     sources: Vec<PathBuf>,
