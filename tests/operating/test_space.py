@@ -168,8 +168,9 @@ def test_the_sizes_of_folders(store, s3, bucket):
     buckets = store.json("usage", "-a", "main", "--limit", "10000")["usage"]["buckets"]
     assert [row["sizes"] for row in buckets if row["bucket"] == bucket] == [store.json(*command)["total"]]
     assert b"no such bucket" in store.cairn("bucket", "du", "-a", "main", "absent-bucket", code=5)
-    assert b"no container" not in store.cairn("bucket", "show", "-a", "main", "container", code=5)
-    assert b"no container" in store.cairn("object", "list", "-a", "main", "bucket", code=5)
+    commands = [("bucket", "show"), ("container", "show"), ("object", "list")]
+    [error] = {store.cairn(*words, "-a", "main", "absent-bucket", code=5) for words in commands}
+    assert b"container" not in error
 
 
 def test_an_admin_sees_the_space_of_one_account(store, tmp_path):

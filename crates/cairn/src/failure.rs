@@ -141,34 +141,10 @@ pub fn chain(error: &anyhow::Error) -> String {
     error.chain().map(ToString::to_string).collect::<Vec<_>>().join(": ")
 }
 
-/// The name by which the user has called `cairn bucket`, if that is the subcommand.
-static BUCKET_COMMAND: std::sync::OnceLock<&str> = std::sync::OnceLock::new();
-
-/// Notes whether the subcommand was typed as `bucket` or as `container`, which clap does not tell.
-pub fn note_subcommand(subcommand: Option<&str>, words: &[std::ffi::OsString]) {
-    let as_name =
-        |word: &std::ffi::OsString| ["bucket", "container"].into_iter().find(|name| word == name);
-    if subcommand == Some("bucket")
-        && let Some(typed) = words.iter().skip(1).find_map(as_name)
-    {
-        BUCKET_COMMAND.get_or_init(|| typed);
-    }
-}
-
-/// Whether the user has typed `cairn bucket`. All other commands keep the words "no container" for scripts.
-pub fn says_bucket() -> bool {
-    BUCKET_COMMAND.get() == Some(&"bucket")
-}
-
-fn says_container() -> bool {
-    BUCKET_COMMAND.get() == Some(&"container")
-}
-
 /// A cause's message, with "bucket" where the metadata nodes say "container".
 fn in_bucket_terms(cause: &(dyn std::error::Error + 'static)) -> String {
     let message = cause.to_string();
     let condition = match cause.downcast_ref::<client::Error>() {
-        Some(client::Error::NoSuchContainer(_)) if !says_bucket() => return message,
         Some(client::Error::NoSuchContainer(_)) => {
             let has_names = message.contains(" in account ");
             let bucket = if has_names { "no bucket" } else { "no bucket with the ID" };
@@ -188,11 +164,7 @@ pub fn is_rejected_login(cause: &(dyn std::error::Error + 'static)) -> bool {
 
 impl From<anyhow::Error> for ErrorReport {
     fn from(error: anyhow::Error) -> Self {
-        let mut message = if says_container() {
-            chain(&error)
-        } else {
-            Vec::from_iter(error.chain().map(in_bucket_terms)).join(": ")
-        };
+        let mut message = Vec::from_iter(error.chain().map(in_bucket_terms)).join(": ");
         if error.chain().any(is_rejected_login) {
             message = message.replacen(model::error_condition::CHECK_CREDENTIALS, "", 1);
             message += "; check the credentials file. If its password was changed, or a restore went back \

@@ -115,7 +115,6 @@ fn parse(words: &[OsString]) -> Result<(Cli, VariableUse, Vec<String>), clap::Er
             let text = output::printable_lines(text.trim_start_matches("error: "));
             clap::Error::raw(error.kind(), format!("{name}: {text}"))
         })?;
-    failure::note_subcommand(matches.subcommand_name(), words);
     arguments::refuse_urls_as_paths(&matches)?;
     let notes = arguments::bare_number_notes(&matches);
     Ok((Cli::from_arg_matches(&matches)?, variables.used_by(&command, &matches), notes))

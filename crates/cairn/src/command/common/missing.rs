@@ -1,7 +1,7 @@
 //! The errors for buckets and accounts that do not exist.
 
 use super::input;
-use crate::{failure::says_bucket, output::printable};
+use crate::output::printable;
 use client::{Client, Error};
 use model::{AccountName, ContainerName, ErrorKind, Right, Subject, text::shell_word};
 use std::{ffi::OsStr, time::Duration};
@@ -10,7 +10,7 @@ use tokio::time::Instant;
 /// How long an error waits for a look-up that only improves it. The account may be on an absent replica set.
 const HINT_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Words a `NoSuchContainer` error as the command line's scripts expect it, with the container's and the account's name.
+/// Words a `NoSuchContainer` error with the bucket's and the account's name.
 /// Names the account that has a bucket of this name. If the account is missing too, returns that error instead.
 pub async fn name_container(
     error: anyhow::Error,
@@ -24,12 +24,8 @@ pub async fn name_container(
         return account_error.into();
     }
     let Ok(container) = input::container(container) else { return error };
-    let mut message = format!("no such bucket: {container} in account {account}");
-    if !says_bucket() {
-        // Scripts written for earlier releases match these words.
-        message += " (in Swift's words, no container)";
-    }
-    message += &advice(&client, account, &container).await;
+    let advice = advice(&client, account, &container).await;
+    let message = format!("no such bucket: {container} in account {account}{advice}");
     model::Error::not_found(Subject::Container, printable(&message)).into()
 }
 
