@@ -79,5 +79,17 @@ fn new_server_has_recorded_the_disks_of_its_volumes_when_it_is_ready() {
     let store = Store { credentials: server.ready()["credentials"].as_str().unwrap().into() };
     let volumes = scene.run(store.client(Duration::from_secs(30)).cluster().volumes()).unwrap();
     assert_eq!(volumes.iter().filter(|volume| volume.standing.drive.is_some()).count(), 6);
-    assert_eq!(server.log().matches("the volume is registered").count(), 6, "{}", server.log());
+    assert!(!server.log().contains("registered again"), "{}", server.log());
+}
+
+#[test]
+fn a_healthy_start_logs_a_few_lines() {
+    let scene = Scene::new();
+    for (name, most) in [("first", 4), ("second", 1)] {
+        let mut server = scene.daemon(name, &server_arguments(&scene, &scene.path("data")));
+        server.ready();
+        let log = server.log();
+        assert!(log.matches(" INFO ").count() <= most, "{log}");
+        assert_eq!(server.stop().code(), Some(0));
+    }
 }

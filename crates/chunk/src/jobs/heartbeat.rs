@@ -491,7 +491,11 @@ impl RegistrationState {
                         if !is_provisional {
                             volume.note_registered().await;
                         }
-                        tracing::info!(%path, volume = %id, %cluster, "the volume is registered");
+                        if before.was_registered {
+                            tracing::info!(%path, volume = %id, %cluster, "the volume is registered again");
+                        } else {
+                            tracing::debug!(%path, volume = %id, %cluster, "the volume is registered");
+                        }
                     }
                     Err(error @ (VolumeError::OutOfSpace { .. } | VolumeError::Hangs { .. })) => {
                         self.registered = false;

@@ -114,9 +114,13 @@ impl OpenContext {
         };
         let disk = self.dependencies.disk.clone();
         let path = path.to_owned();
+        let is_addition = self.cluster.is_some();
         let write = move || {
             disk.check_mounted(&path).map_err(VolumeOpenError::NotMounted)?;
-            tracing::info!(path = %path.display(), identity = identity.identity, "formatting a volume");
+            // A new server formats all its volumes, and reports their number when it is ready.
+            if is_addition {
+                tracing::info!(path = %path.display(), identity = identity.identity, "formatting a volume");
+            }
             format::write(&*disk, &path, &identity, &state).map(|()| identity)
         };
         offload(&*self.dependencies.disk, write).await
