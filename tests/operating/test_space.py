@@ -255,3 +255,11 @@ def test_the_space_of_three_servers_of_which_one_stops(tmp_path):
         operator.cli("cluster", "health", "--may-stop", "host2", "--wait", "1m")
         servers[2].stop()
         eventually(lambda: agrees_with(disks[:4]), 60)
+
+
+def test_clearing_the_properties_keeps_the_quotas(store, bucket):
+    place = (bucket, "-a", "main")
+    store.cairn("bucket", "set", *place, "-p", "quota-count=5", "-p", "a=b")
+    assert store.json("bucket", "set", *place, "--replace", "-p", "c=d")["properties"] == {"quota-count": "5", "c": "d"}
+    assert store.json("bucket", "unset", *place, "--all-properties")["properties"] == {"quota-count": "5"}
+    assert store.json("bucket", "unset", *place, "-p", "quota-count")["properties"] == {}

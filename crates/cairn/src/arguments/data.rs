@@ -116,7 +116,7 @@ pub struct SetPropertiesArgs {
     /// Property (custom metadata) to set; may be repeated
     #[arg(long = "property", short = 'p', value_name = "KEY=VALUE")]
     pub properties: Vec<OsString>,
-    /// Remove all other properties, except those that gateways manage (swift:...)
+    /// Remove all other properties, except quotas and those that gateways manage (swift:...)
     #[arg(long)]
     pub replace: bool,
 }
@@ -127,7 +127,7 @@ pub struct UnsetPropertiesArgs {
     /// Key of a property to remove; may be repeated
     #[arg(long = "property", short = 'p', value_name = "KEY")]
     pub properties: Vec<OsString>,
-    /// Remove all properties, except those that gateways manage (swift:...)
+    /// Remove all properties, except quotas and those that gateways manage (swift:...)
     #[arg(long)]
     pub all_properties: bool,
 }

@@ -185,8 +185,11 @@ pub async fn run(command: AccountCommand, output: Output) -> anyhow::Result<Exit
             let mut update = client.update_account(&account);
             if unset.all_properties {
                 let current = client.show_account(&account).await?;
-                let keys = swift_properties::user_keys(&current.properties);
-                update = keys.fold(update, |update, key| update.remove(key));
+                let keys = swift_properties::keys_without_quotas(
+                    &current.properties,
+                    Quota::ACCOUNT_PROPERTIES,
+                );
+                update = keys.into_iter().fold(update, |update, key| update.remove(key));
             }
             keys.into_iter().fold(update, |update, key| update.remove(key)).await?;
             report_change(&client, &account, output).await?;
@@ -219,8 +222,9 @@ async fn set_properties(
     let mut update = client.update_account(account);
     if replace {
         let current = client.show_account(account).await?;
-        let keys = swift_properties::user_keys(&current.properties);
-        update = keys.fold(update, |update, key| update.remove(key));
+        let keys =
+            swift_properties::keys_without_quotas(&current.properties, Quota::ACCOUNT_PROPERTIES);
+        update = keys.into_iter().fold(update, |update, key| update.remove(key));
     }
     update.set_all(properties).await
 }

@@ -233,8 +233,9 @@ pub async fn set(
     let mut update = client.update_container(account, &name);
     if change.replace {
         let current = client.show_container(account, &name).await?;
-        update =
-            swift_properties::user_keys(&current.properties).fold(update, |u, key| u.remove(key));
+        let keys =
+            swift_properties::keys_without_quotas(&current.properties, Quota::CONTAINER_PROPERTIES);
+        update = keys.into_iter().fold(update, |update, key| update.remove(key));
     }
     if policy.is_some() {
         update = update.policy(policy.clone());
@@ -295,8 +296,9 @@ pub async fn unset(
     let name = input::container(&container)?;
     let mut update = client.update_container(account, &name);
     if unset.all_properties {
-        keys.extend(swift_properties::user_keys(
+        keys.extend(swift_properties::keys_without_quotas(
             &client.show_container(account, &name).await?.properties,
+            Quota::CONTAINER_PROPERTIES,
         ));
     }
     if policy {
