@@ -103,8 +103,19 @@ def test_the_server_of_the_manual_opens_chunks_from_the_cache(root: Path) -> Non
     assert_opens_from_cache(trace_download(root, "server"))
 
 
-def test_a_dynamic_user_keeps_its_restriction_and_can_read(root: Path) -> None:
+def test_the_server_opens_the_store_that_a_dynamic_user_has_left(root: Path) -> None:
     (root / "etc/cairn/cairn.toml").touch()
-    shell("systemctl start cairn-server")
+    drop_in = root / UNITS / "cairn-server.service.d/dynamic.conf"
+    drop_in.parent.mkdir()
+    drop_in.write_text("[Service]\nUser=\nDynamicUser=yes\n")
+    shell("systemctl daemon-reload; systemctl start cairn-server")
     trace_download(root, "server")
-    assert shell("systemctl show cairn-server --value --property=RestrictSUIDSGID") == "yes"
+    shell("systemctl stop cairn-server")
+    drop_in.unlink()
+    shell("""
+        systemctl daemon-reload
+        systemctl start cairn-server
+        cairn ready --wait 30s || cat /var/log/units
+        cairn object get bucket object /kept
+    """)
+    assert (root / "kept").read_bytes() == (root / "sent").read_bytes()
