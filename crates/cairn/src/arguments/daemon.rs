@@ -41,6 +41,9 @@ pub struct ServerArgs {
     /// The kind of store that `minio server` creates, if the data directory has none.
     #[arg(skip)]
     pub minio_store: Option<MinioStore>,
+    /// Use the container image's directory and addresses, unless a flag or a variable sets them
+    #[arg(long, hide = true)]
+    pub image_defaults: bool,
     #[command(flatten)]
     pub server: ServerFlags,
     #[command(flatten)]

@@ -85,6 +85,29 @@ section! {
     }
 }
 
+/// The data directory of the container image's default command.
+const IMAGE_DATA: &str = "/var/lib/cairn/data";
+
+impl ServerFlags {
+    /// The defaults of the image's own command. As the image's variables, they would also apply to all other commands.
+    fn set_image_defaults(&mut self) -> anyhow::Result<()> {
+        let data = self.data.get_or_insert_with(|| IMAGE_DATA.into());
+        if Path::new(IMAGE_DATA).join("meta").exists() && !data.join("meta").exists() {
+            return Err(usage!(
+                "this container's store is in {IMAGE_DATA}, and not in {}: unset CAIRN_DATA, or move \
+                 the store there",
+                data.display()
+            ));
+        }
+        let listen = self.listen.get_or_insert_with(|| "0.0.0.0:7800".into());
+        if listen.starts_with("0.0.0.0:") || listen.starts_with("[::]:") {
+            // Clients on the host reach the published port at the advertised address.
+            self.advertise.get_or_insert_with(|| "127.0.0.1:0".into());
+        }
+        Ok(())
+    }
+}
+
 /// The settings of `cairn server`.
 #[derive(Debug, Clone)]
 pub struct ServerSettings {
@@ -126,6 +149,9 @@ impl ServerSettings {
     /// Merges flags and file, and validates the result.
     pub fn new(mut args: ServerArgs, file: SettingsFile) -> anyhow::Result<Self> {
         let policies = file.policies();
+        if args.image_defaults {
+            args.server.set_image_defaults()?;
+        }
         drop_empty_addresses(&mut args.server.join);
         drop_empty_addresses(&mut args.server.peers);
         let section = args.server.over(file.server);
@@ -193,7 +219,10 @@ impl ServerSettings {
     }
 
     /// The volumes alone, for a reload. A certificate or a key that is invalid at the moment must not keep a disk out.
-    pub fn volumes(args: ServerArgs, file: SettingsFile) -> anyhow::Result<Vec<Volume>> {
+    pub fn volumes(mut args: ServerArgs, file: SettingsFile) -> anyhow::Result<Vec<Volume>> {
+        if args.image_defaults {
+            args.server.set_image_defaults()?;
+        }
         let section = args.server.over(file.server);
         let store = store_directory(section.data.as_deref().unwrap_or(Path::new(DEFAULT_DATA)))?;
         server_volumes(&section, &store, args.minio_store.or_else(|| MinioStore::read(&store)))

@@ -15,6 +15,25 @@ fn server(line: &str, text: &str) -> anyhow::Result<ServerSettings> {
 }
 
 #[test]
+fn the_defaults_of_the_image_override_only_the_file() {
+    let image = server("cairn server --image-defaults", "server.data = '/srv'").unwrap();
+    assert_eq!(image.data.to_str(), Some("/var/lib/cairn/data"));
+    assert_eq!(image.address.listen, "0.0.0.0:7800");
+    let own = server("cairn server --image-defaults --data /srv --listen [::1]:1", "").unwrap();
+    assert_eq!((own.data.to_str(), own.address.listen.as_str()), (Some("/srv"), "[::1]:1"));
+    assert_eq!(own.address.advertise, None);
+    let wildcard = server("cairn server --image-defaults --listen [::]:1", "").unwrap();
+    assert_eq!(wildcard.address.advertise.as_deref(), Some("127.0.0.1:0"));
+}
+
+#[test]
+fn a_reload_finds_the_volumes_in_the_directory_of_the_image() {
+    let args = crate::arguments::ServerArgs { image_defaults: true, ..Default::default() };
+    let volumes = ServerSettings::volumes(args, SettingsFile::default()).unwrap();
+    assert!(volumes[0].path.starts_with("/var/lib/cairn/data"), "{volumes:?}");
+}
+
+#[test]
 fn flags_override_the_file_and_the_file_overrides_defaults() {
     let default = server("cairn server", "").unwrap();
     assert_eq!((default.data.to_str(), default.chunk.volumes.len()), (Some("cairn-data"), 6));
@@ -43,7 +62,9 @@ fn every_setting_of_a_daemon_has_a_variable() {
     let cli = Cli::command();
     for name in ["server", "meta", "chunk"] {
         let command = cli.find_subcommand(name).unwrap();
-        for flag in command.get_arguments().filter(|a| a.get_long() != Some("json")) {
+        let is_setting =
+            |flag: &&clap::Arg| !matches!(flag.get_long(), Some("json" | "image-defaults"));
+        for flag in command.get_arguments().filter(is_setting) {
             let variable = flag.get_env().and_then(|v| v.to_str()).unwrap_or_default();
             assert!(variable.starts_with("CAIRN_"), "{name} --{}", flag.get_long().unwrap());
         }
