@@ -2,7 +2,7 @@
 
 use super::{Note, note, volume_label, volume_list};
 use crate::{
-    Finding, Health, VolumeName,
+    Finding, Health, Vacancy, VolumeName,
     words::{
         disks::{discard_step, disk_label, down_step, replace_step},
         format_count, format_duration, format_metachunks,
@@ -165,6 +165,12 @@ pub(super) fn note_of(finding: &Finding, health: &Health) -> Option<Note> {
             ),
             None,
         ),
+        Finding::VolumeEmpty { volume, out: true }
+            if matches!(volume.vacancy, Some(Vacancy::NewDisk(_))) =>
+        {
+            let text = format!("the new disk for {} is not in use", volume_label(volume));
+            note("unused", text, volume.replacement_step()?)
+        }
         Finding::VolumeEmpty { volume, out } => {
             let remove_step = if *out {
                 String::new()

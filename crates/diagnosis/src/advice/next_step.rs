@@ -8,7 +8,7 @@ use super::{
     warnings::hardware_to_add,
 };
 use crate::{
-    Finding, Health, Kind, Verdict, Warning,
+    Finding, Health, Kind, Vacancy, Verdict, Warning,
     words::{
         disks::{dead_disks_step, short_replacement_step},
         format_count,
@@ -131,6 +131,12 @@ fn step_for_down_volumes(health: &Health) -> String {
 /// The next step for a finding. `None` if the finding needs no action, or an operator caused it on purpose.
 fn short_step(finding: &Finding) -> Option<String> {
     Some(match finding {
+        Finding::VolumeDown { volume, out: true, .. }
+        | Finding::VolumeEmpty { volume, out: true }
+            if matches!(volume.vacancy, Some(Vacancy::NewDisk(_))) =>
+        {
+            short_replacement_step(volume)?
+        }
         // The volume was probably drained and pulled, which the next census confirms.
         Finding::VolumeDown { out: true, chunks: 0, .. } => return None,
         Finding::VolumeDown { volume, out: true, .. } => short_replacement_step(volume)?,

@@ -100,6 +100,19 @@ fn the_advice_to_pull_a_dead_disk_ends_when_its_path_leaves_the_settings() {
 }
 
 #[test]
+fn a_new_disk_that_stays_unused_is_the_next_step() {
+    let mut map = server(9, |id| id);
+    lose(&mut map.volumes[8], Some(EmptyPath { has_new_disk: true, ..empty("/disks/9") }));
+    map.volumes[8].administrative = Administrative::Out;
+    let text = all_advice(&map);
+    assert!(
+        text.contains("Next: replace volume 9: wait until the empty disk at /disks/9"),
+        "{text}"
+    );
+    assert!(!text.contains("pull"), "{text}");
+}
+
+#[test]
 fn a_volume_is_unopened_if_its_path_is_empty_or_the_errors_are_enough() {
     let mut map = server(8, |id| id);
     lose(&mut map.volumes[0], Some(empty("/disks/1")));
