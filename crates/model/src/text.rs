@@ -41,7 +41,12 @@ pub fn decode(bytes: &[u8]) -> io::Result<String> {
         )
     };
     let text = text.filter(|text| !text.contains('\0')).ok_or_else(unknown)?;
-    Ok(text.trim_start_matches('\u{feff}').to_owned())
+    Ok(without_bom(&text).to_owned())
+}
+
+/// The text without its byte order mark.
+pub fn without_bom(text: &str) -> &str {
+    text.trim_start_matches('\u{feff}')
 }
 
 /// Explains a syntax error at the byte offset `at`, if its line has a character that word processors and web pages

@@ -1,10 +1,5 @@
 //! Characters that editors and web pages put into XML or JSON, and that look like ASCII spaces or quotes.
 
-/// The text without its byte order mark.
-pub(crate) fn without_bom(text: &str) -> &str {
-    text.trim_start_matches('\u{feff}')
-}
-
 /// The name of a confusable character, with the remedy; `None` for any other character.
 pub(crate) fn explain(character: char) -> Option<String> {
     let (name, remedy) = match character {

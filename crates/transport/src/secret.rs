@@ -42,7 +42,7 @@ impl Secret {
     /// Parses the text of a secret file.
     pub fn parse(text: &str) -> Option<Self> {
         let bytes = |digits: &str| hex::decode(digits).ok()?.try_into().ok();
-        let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
+        let lines = model::text::without_bom(text).lines().map(str::trim);
         let mut lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
         let mut secret = Self::new(bytes(lines.next()?)?);
         for line in lines {

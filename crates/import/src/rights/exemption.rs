@@ -66,7 +66,7 @@ fn with_exemption(text: &str, arn: &str) -> Option<String> {
         spared.push(json!(arn));
         *arns = spared.into();
     }
-    let mut policy: Value = serde_json::from_str(text.trim_start_matches('\u{feff}')).ok()?;
+    let mut policy: Value = serde_json::from_str(model::text::without_bom(text)).ok()?;
     policy["Statement"] = all.into();
     Some(policy.to_string())
 }

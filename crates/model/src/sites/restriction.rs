@@ -327,7 +327,7 @@ fn with_deny(policy: Option<String>, statement: &str) -> Option<String> {
         return policy;
     }
     all.push(statement);
-    let text = policy.as_deref().unwrap_or_default().trim_start_matches('\u{feff}');
+    let text = crate::text::without_bom(policy.as_deref().unwrap_or_default());
     match serde_json::from_str(text) {
         Ok(Value::Object(mut fields)) => {
             fields.insert("Statement".to_owned(), all.into());

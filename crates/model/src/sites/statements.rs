@@ -17,7 +17,7 @@ const MAX_GRANTS: usize = 64;
 
 /// The statements of a policy. A text that is no policy has none.
 pub fn parse(text: Option<&str>) -> Vec<Value> {
-    let text = text.unwrap_or_default().trim_start_matches('\u{feff}');
+    let text = crate::text::without_bom(text.unwrap_or_default());
     let mut policy = serde_json::from_str::<Value>(text).unwrap_or_default();
     match policy.get_mut("Statement").map(Value::take) {
         Some(Value::Array(statements)) => statements,

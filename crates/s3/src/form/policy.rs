@@ -1,7 +1,7 @@
 //! The POST policy of a form: its expiry, and the fields and sizes that it allows.
 
 use super::fields::PostFields;
-use crate::{Code, Error, Result, checksum, confusables, operation::Operation, time};
+use crate::{Code, Error, Result, checksum, operation::Operation, time};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use serde::Deserialize;
 use serde_json::Value;
@@ -80,7 +80,7 @@ impl PostPolicy {
         let json = json.and_then(|json| String::from_utf8(json).ok());
         let json = json.ok_or_else(|| invalid("it must be UTF-8 in base64"))?;
         let document: PostPolicyJson =
-            serde_json::from_str(&plain_json(confusables::without_bom(&json))).map_err(invalid)?;
+            serde_json::from_str(&plain_json(model::text::without_bom(&json))).map_err(invalid)?;
         let expiration = time::parse_iso(&document.expiration)
             .filter(|_| document.expiration.contains('T'))
             .ok_or_else(|| invalid("the expiration must be like 2030-01-31T12:00:00Z"))?;

@@ -4,12 +4,11 @@
 use super::{config::S3BucketConfig, lock};
 use crate::{
     Code, Error, Result,
-    confusables::without_bom,
     cors::CorsConfig,
     lifecycle::LifecycleConfig,
     xml::{XmlElement, XmlWriter},
 };
-use model::{AccountName, ContainerLock, DocumentKind};
+use model::{AccountName, ContainerLock, DocumentKind, text::without_bom};
 use serde::de::{self, Deserialize, Deserializer};
 use serde_json::{Value, json};
 use std::{collections::BTreeSet, fmt};

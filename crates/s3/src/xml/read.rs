@@ -58,7 +58,7 @@ impl XmlElement {
         if text.contains('\0') {
             return Err(malformed("it contains NUL"));
         }
-        let text = confusables::without_bom(text);
+        let text = model::text::without_bom(text);
         if text.trim_start().starts_with(['{', '[']) {
             return Err(malformed(
                 "it is JSON, which the aws command accepts, but the S3 API requires XML",

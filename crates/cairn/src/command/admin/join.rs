@@ -48,7 +48,7 @@ impl JoinToken {
 
     /// Ignores whitespace, because mail and terminals break long lines.
     fn parse(line: &str) -> Option<Self> {
-        let line: String = line.trim_start_matches('\u{feff}').split_whitespace().collect();
+        let line: String = model::text::without_bom(line).split_whitespace().collect();
         let bytes = URL_SAFE_NO_PAD.decode(line.strip_prefix(PREFIX)?).ok()?;
         let (key, rest) = bytes.split_first_chunk()?;
         let (secret, text) = rest.split_first_chunk()?;

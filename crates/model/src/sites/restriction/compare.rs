@@ -155,8 +155,7 @@ fn normalize_identity(identity: &mut Identity) {
 
 /// A policy's `Id` selects other rules for its conditions, and its `Version` decides whether it has variables.
 fn normalize_policy(text: &mut String) {
-    let policy: Value =
-        serde_json::from_str(text.trim_start_matches('\u{feff}')).unwrap_or_default();
+    let policy: Value = serde_json::from_str(crate::text::without_bom(text)).unwrap_or_default();
     let all = statements::parse(Some(text)).into_iter().map(without_sid);
     let all = BTreeSet::from_iter(all.map(|statement| statement.to_string()));
     let version = text.contains("${").then(|| &policy["Version"]);

@@ -21,7 +21,7 @@ mod statement;
 mod tests;
 mod trust;
 
-use crate::{Result, access::request::AnyRequest, confusables};
+use crate::{Result, access::request::AnyRequest};
 use dialect::{PolicyDialect, PolicyKind, PolicyNeeds, PolicyOrigin};
 use json::{PolicyJson, in_statement, malformed};
 use model::{AccountName, ContainerName};
@@ -94,7 +94,7 @@ impl Policy {
     }
 
     fn parse(text: &str, kind: PolicyKind) -> Result<Self> {
-        let text = confusables::without_bom(text);
+        let text = model::text::without_bom(text);
         if text.len() > MAX_BYTES {
             return Err(malformed(format!("it is longer than {MAX_BYTES} bytes")));
         }
