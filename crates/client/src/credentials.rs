@@ -305,10 +305,9 @@ fn file_of_store(data: &Path) -> PathBuf {
 
 fn default_paths() -> Vec<PathBuf> {
     let mut paths = vec![file_of_store(Path::new(Credentials::DATA))];
-    let config = std::env::var_os("XDG_CONFIG_HOME").map(PathBuf::from).or_else(|| {
-        let home = std::env::var_os("HOME").map(PathBuf::from);
-        home.map(|home| home.join(".config"))
-    });
+    let config = std::env::var_os("XDG_CONFIG_HOME")
+        .map(PathBuf::from)
+        .or_else(|| Some(std::env::home_dir()?.join(".config")));
     paths.extend(config.map(|config| config.join("cairn").join(Credentials::FILE)));
     paths.extend(std::env::var_os("CAIRN_DATA").map(|dir| file_of_store(Path::new(&dir))));
     // The container image lists its data directories here, because CAIRN_DATA would override a settings file.

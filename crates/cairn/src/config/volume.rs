@@ -170,9 +170,9 @@ pub fn host_location() -> String {
 
 /// This machine's name.
 pub fn host_name() -> String {
-    let name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-    let name = name.trim();
-    if name.is_empty() { "host".to_owned() } else { name.to_owned() }
+    let system = rustix::system::uname();
+    let name = system.nodename().to_string_lossy();
+    if name.is_empty() { "host".to_owned() } else { name.into_owned() }
 }
 
 #[cfg(test)]

@@ -25,14 +25,6 @@ use tokio_rustls::{
 };
 use transport::Renewable;
 
-/// Where the distributions keep all the system's authorities in one file.
-const SYSTEM_FILES: [&str; 4] = [
-    "/etc/ssl/certs/ca-certificates.crt",
-    "/etc/pki/tls/certs/ca-bundle.crt",
-    "/etc/ssl/ca-bundle.pem",
-    "/etc/ssl/cert.pem",
-];
-
 /// Checks that a file has a certificate to trust.
 pub fn check_ca_file(path: &Path) -> ApiResult<()> {
     connector(Some(path)).map(drop)
@@ -52,7 +44,7 @@ fn system_paths() -> Vec<PathBuf> {
         paths.extend(env::split_paths(&directories));
     }
     if paths.is_empty() {
-        paths.extend(SYSTEM_FILES.map(PathBuf::from));
+        paths.extend(openssl_probe::probe().cert_file);
     }
     paths
 }
