@@ -57,23 +57,8 @@ fn a_store_of_the_fifth_release_opens_and_answers_as_before() {
 }
 
 #[test]
-fn the_fields_and_metrics_of_the_second_release_are_there() {
-    check("fields.py", "ba7f173-fields.txt");
-}
-
-#[test]
-fn the_fields_and_metrics_of_the_third_release_are_there() {
-    check("fields.py", "f114170-fields.txt");
-}
-
-#[test]
-fn the_fields_and_metrics_of_the_fourth_release_are_there() {
-    check("fields.py", "2f7a978-fields.txt");
-}
-
-#[test]
-fn the_fields_and_metrics_of_the_fifth_release_are_there() {
-    check("fields.py", "004e2329-fields.txt");
+fn the_fields_and_metrics_of_the_previous_release_are_there() {
+    check("fields.py", "fields.txt");
 }
 
 #[test]

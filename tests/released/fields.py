@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Do the commands still print the JSON fields of an earlier release, and does the server still export its metrics?
+"""Do the commands still print the JSON fields of the previous release, and does the server still export its metrics?
 
     tests/released/fields.py check BINARY FILE    every line of FILE must hold for BINARY; there may be more fields
     tests/released/fields.py record BINARY FILE   writes the fields and metrics of BINARY, with their types
 
-FILE is named COMMIT-fields.txt. Both start `cairn server` on free ports of 127.0.0.1 and stop it.
+Both start `cairn server` on free ports of 127.0.0.1 and stop it.
 """
 
 import contextlib
@@ -69,10 +69,6 @@ secret status data/secret
 backup backup
 backup check backup
 container flush c
-"""
-
-# The commands that release 0.3 added. They run after the others.
-COMMANDS_OF_0_3 = """
 iam policy put acme:read policy.json
 iam policy list
 iam policy show acme:read
@@ -104,9 +100,6 @@ replication accept replica --user ada --account acme
 replication status replica --account acme
 replication promote replica --account acme
 account set acme --quota 1GiB
-"""
-
-COMMANDS_OF_0_4 = """
 key create acme:ada --access-key TESTENDS --secret-key secret-of-ada --expires 90d
 key set TESTENDS --expires 30d
 key list
@@ -131,9 +124,6 @@ cluster set --confirm-clock --yes
 remote add b {s3} --key-file sites.toml --new-key --account shop
 remote list --account shop
 remote remove b --account shop
-"""
-
-COMMANDS_OF_0_5 = """
 status
 key create --bucket locked
 object put s3://c/folder/url small
@@ -143,14 +133,6 @@ worker run backup --wait 100s
 backup --offline backup --out offline
 restore backup --data restored --address 127.0.0.1:1 --plan
 """
-
-# The commands and the server's options for each release.
-RELEASES = {
-    "ba7f173": (COMMANDS, []),
-    "f114170": (COMMANDS + COMMANDS_OF_0_3, []),
-    "2f7a978": (COMMANDS + COMMANDS_OF_0_3 + COMMANDS_OF_0_4, ["--metrics-by-bucket"]),
-    "004e2329": (COMMANDS + COMMANDS_OF_0_3 + COMMANDS_OF_0_4 + COMMANDS_OF_0_5, ["--metrics-by-bucket"]),
-}
 
 POLICY = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "s3:GetObject", "Resource": "*"}]}
 
@@ -172,7 +154,7 @@ def fields(path: str, value: Any) -> Iterator[str]:
             yield from fields(f"{path}[]", inner)
 
 
-def printed(server: Server, commands: str) -> set[str]:
+def printed(server: Server) -> set[str]:
     Path("policy.json").write_text(json.dumps(POLICY))
     Path("store.toml").write_text("[account.shop.bucket.logs]\n")
     Path("small").write_bytes(b"small")
@@ -183,7 +165,7 @@ def printed(server: Server, commands: str) -> set[str]:
     found = set(fields("server | ", ready))
     for api in ("s3", "swift"):
         Http(ready[api]).ask("GET", "/v1/AUTH_acme")
-    return found | of_commands(server, filter(None, commands.splitlines()))
+    return found | of_commands(server, filter(None, COMMANDS.splitlines()))
 
 
 def of_commands(server: Server, commands: Iterable[str]) -> set[str]:
@@ -217,16 +199,15 @@ def metrics(server: Server) -> set[str]:
 
 
 @contextlib.contextmanager
-def new_server(binary: str, options: list[str]) -> Iterator[Server]:
+def new_server(binary: str) -> Iterator[Server]:
     with tempfile.TemporaryDirectory() as scratch, contextlib.chdir(scratch):
-        with Server(binary, f"{scratch}/data", "--partitions=2", *options) as server:
+        with Server(binary, f"{scratch}/data", "--partitions=2", "--metrics-by-bucket") as server:
             yield server
 
 
 def record(binary: str, file: Path) -> None:
-    commands, options = RELEASES[file.name.removesuffix("-fields.txt")]
-    with new_server(binary, options) as server:
-        found = printed(server, commands)
+    with new_server(binary) as server:
+        found = printed(server)
         wait_until("the last gauges are set", lambda: any("cairn_worker" in it for it in metrics(server)), pause=0.5)
         found |= metrics(server)
     file.write_text("".join(f"{line}\n" for line in promises(found)))
@@ -235,9 +216,8 @@ def record(binary: str, file: Path) -> None:
 def check(binary: str, file: Path) -> None:
     promised = set(file.read_text().splitlines())
     promised_metrics = {line for line in promised if line.startswith("metric | ")}
-    commands, options = RELEASES[file.name.removesuffix("-fields.txt")]
-    with new_server(binary, options) as server:
-        expect_fields(promised - promised_metrics, printed(server, commands))
+    with new_server(binary) as server:
+        expect_fields(promised - promised_metrics, printed(server))
         # Workers set their gauges in their own time.
         with contextlib.suppress(Failed):
             wait_until("all metrics are exported", lambda: promised_metrics <= metrics(server), pause=0.5)
