@@ -1,6 +1,6 @@
 //! Feature levels: a cluster uses a new feature only when all its nodes support it.
 
-use crate::harness::{DaemonId, Scene, TestCluster, eventually, get};
+use crate::harness::{DaemonId, Scene, TestCluster, eventually, get, needs};
 use rustix::process::Signal;
 use std::time::Duration;
 
@@ -46,6 +46,7 @@ fn new_cluster_is_at_the_latest_feature_level_and_upgrade_needs_every_node() {
 
 #[test]
 fn plaintext_ends_with_the_upgrade_and_does_not_return_with_a_restart() {
+    needs!("xz");
     let scene = Scene::new();
     let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released/9e4b56e.tar.xz");
     let mut tar = std::process::Command::new("tar");
@@ -71,7 +72,10 @@ fn plaintext_ends_with_the_upgrade_and_does_not_return_with_a_restart() {
     let secret = transport::Secret::read(&scene.path("store/secret")).unwrap();
     let client = client::Client::builder().seed(&addresses[0]).access_key(secret.access_key());
     let cluster = client.connector(secret.connector()).build().unwrap().cluster();
-    scene.run(cluster.raise(model::level::TLS_ONLY - 1)).unwrap();
+    let levels = eventually("all partitions have a leader", Duration::from_secs(60), || {
+        scene.run(cluster.levels(&[])).ok()
+    });
+    assert_eq!(levels.current, model::level::FLOOR, "the conversion ends at the floor");
     let newcomer = scene.free_addresses(1).remove(0);
     let (data, member) = (scene.path("newcomer").display().to_string(), &addresses[0]);
     let line =

@@ -8,7 +8,6 @@ mod cli_interop;
 mod concurrency;
 mod disconnects;
 mod early_responses;
-mod feature_level;
 mod invalid_requests;
 mod large_objects;
 mod memory_fairness;

@@ -130,11 +130,6 @@ impl Daemon {
         }
     }
 
-    /// Whether the daemon has printed its ready line.
-    pub fn is_ready(&mut self) -> bool {
-        self.wait_until_ready(Duration::ZERO).is_ok()
-    }
-
     #[track_caller]
     fn wait_until_ready(&mut self, timeout: Duration) -> Result<&Value, RecvTimeoutError> {
         let ready = match self.ready.take() {

@@ -10,20 +10,10 @@ fn leader(scene: &Scene, cluster: &TestCluster) -> usize {
     cluster.meta_at(&eventually("there is a leader", TIMEOUT, || leader_of(scene, &client, "c")))
 }
 
-/// Waits until the cluster is at feature level 9 or later.
-///
-/// The first node upgrades a new cluster's feature level before it is ready, but followers apply that later.
-fn wait_for_feature_level(cluster: &TestCluster) {
-    eventually("the feature level is upgraded", TIMEOUT, || {
-        (cluster.store.status()["levels"]["current"].as_u64()? >= 9).then_some(())
-    });
-}
-
 #[test]
 fn next_leader_finishes_packing_after_a_leader_crash() {
     let scene = Scene::new();
     let mut cluster = start(&scene, PACK_LATE, 3, &[1, 2]);
-    wait_for_feature_level(&cluster);
     let first = ObjectBatch::put(&scene, &cluster.store, 0..65, 16_000);
 
     // This object brings the inline data to 1 MiB, which starts a pack. The pack cannot reach its write quorum.
@@ -55,7 +45,6 @@ fn next_leader_finishes_packing_after_a_leader_crash() {
 fn many_writers_do_not_stall_a_partition_with_20_megabit_links() {
     let scene = Scene::new();
     let mut cluster = start(&scene, &format!("{PACK_SOON}\nsmall_bytes = '64KiB'"), 3, &[3]);
-    wait_for_feature_level(&cluster);
     // A proxy takes over the address of each node.
     let mut nodes = Vec::new();
     for (number, real_address) in scene.free_addresses(3).into_iter().enumerate() {
