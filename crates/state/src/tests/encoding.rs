@@ -148,7 +148,7 @@ fn formats_of_later_levels_stay_as_they_are() {
         ["a353815c1caf2415", "6e6e2ba35b5b264c"],
         ["2fb83e3591fc1230", "3a0a46a73145e73a"],
         ["91694910b58103fa", "f8216442a28a12ce"],
-        ["b6e4fa2c554d0385", "67fc65ee0a9064e8"],
+        ["b6e4fa2c554d0385", "ef2ff9b27bb79e07"],
     ];
     assert_eq!(digests.collect::<Vec<_>>(), recorded);
 }
@@ -347,6 +347,7 @@ fn decode_as_every_record(key: &[u8], value: &[u8]) {
     let _ = kv::decode::<kv::admin::console::Logouts>(key, value);
     let _ = kv::decode::<kv::containers::event::FormerRules>(key, value);
     let _ = kv::decode::<kv::admin::console::ShareLinkRecord>(key, value);
+    let _ = kv::decode::<kv::admin::console::ShareLinkCount>(key, value);
     let _ = kv::decode::<kv::admin::console::ShareLinkExpiry>(key, value);
     let _ = kv::decode::<kv::containers::irreversible::IrreversibleChanges>(key, value);
     let _ = kv::decode::<kv::containers::irreversible::ContainerDeletion>(key, value);
