@@ -413,7 +413,7 @@ pub enum Command {
     ConfirmClock,
     /// Suspends the grants to those of these accounts that have no users and IAM roles. Returns `Done`.
     ///
-    /// This is a part of the upgrade to [`model::level::SUSPENSIONS`]. As for [`Self::RaiseFeatureLevel`], every replica
+    /// This is a part of the upgrade to feature level 13. As for [`Self::RaiseFeatureLevel`], every replica
     /// must support that level, but the partition need not have it yet.
     SuspendUnusedGrants(Vec<AccountName>),
     /// Records the hash that checks the healing of a version that has none of its own. Does nothing if the version is

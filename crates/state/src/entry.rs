@@ -1,6 +1,6 @@
 //! Log entries and their encoding.
 
-use crate::{Command, Fatal, ImportBody, VersionPayload, codec};
+use crate::{Command, Fatal, ImportBody, VersionPayload, codec, replay::Features};
 use model::{Error, ErrorKind, RequestId, Subject, Writer, clock::ClockJump, level};
 use serde::{Deserialize, Serialize};
 
@@ -135,7 +135,7 @@ impl Entry {
     /// *unavailable* if the command needs a higher level, *exhausted* if the entry is too large, and
     /// *invalid* if it could not be decoded or applied: such an entry would halt every replica.
     pub fn encode(&self, level: u32) -> Result<Vec<u8>, Error> {
-        let needed = self.command.proposal_level();
+        let needed = self.command.level();
         if needed > level {
             return Err(model::error_condition::partition_needs_level(needed, level));
         }
@@ -145,25 +145,26 @@ impl Entry {
             let message = format!("this build knows feature levels up to {}", level::HIGHEST);
             return Err(Error::invalid(message));
         }
+        let features = Features::of(level);
         let encoded = EntryBody { time: self.time, request: self.request, command: &self.command };
         let failed =
             |e: codec::EncodeError| Error::internal(format!("a command cannot be encoded: {e}"));
         let mut buffer = Vec::with_capacity(TYPICAL_ENTRY_BYTES + self.command.inline_data_bytes());
         if let Some(writer) = &self.writer
-            && level >= level::WRITERS
+            && features.has_writers()
         {
             buffer = postcard::serialize_with_flavor(&(WRITER_FORMAT, writer), buffer)
                 .map_err(failed)?;
         }
         let lifetime = self.expires.map(|expires| expires.saturating_sub(self.time));
         let bytes = match (lifetime, self.jump) {
-            (Some(lifetime), jump) if level >= level::EXPIRING_ENTRIES => {
+            (Some(lifetime), jump) if features.has_expiring_entries() => {
                 postcard::serialize_with_flavor(&(4u8, self.ahead, jump, lifetime, encoded), buffer)
             }
-            (_, Some(jump)) if level >= level::DATES => {
+            (_, Some(jump)) if features.has_dates() => {
                 postcard::serialize_with_flavor(&(3u8, self.ahead, jump, encoded), buffer)
             }
-            _ if level >= level::VERSIONS => {
+            _ if features.has_revision_links() => {
                 postcard::serialize_with_flavor(&(2u8, self.ahead, encoded), buffer)
             }
             _ => postcard::serialize_with_flavor(&(1u8, encoded), buffer),

@@ -9,6 +9,7 @@ pub(crate) mod admin;
 pub(crate) mod chunks;
 pub(crate) mod clock;
 pub(crate) mod containers;
+pub(crate) mod format1;
 pub(crate) mod key;
 pub(crate) mod multipart;
 pub(crate) mod objects;

@@ -12,7 +12,7 @@
 //!
 //! [`mod@format`] documents the keys and values byte by byte. Each kind of record has a file in
 //! `kv`, and each family of commands a file in `machine`. `reason` lists the rejections and their messages, and
-//! `compat` has the code that only older releases need.
+//! `replay` the rules that old entries lack.
 //!
 //! Terms: a *revision* is a version or a delete marker, and has a *version record*. A *chunk map*
 //! holds the chunk locations of each metachunk of an extent. *Log time* is the partition's monotonic
@@ -24,7 +24,6 @@ mod answer;
 mod batch;
 mod codec;
 mod command;
-mod compat;
 mod counter;
 mod digest;
 mod entry;
@@ -35,6 +34,7 @@ mod kv;
 mod machine;
 pub mod read;
 mod reason;
+mod replay;
 pub mod restore;
 #[cfg(test)]
 mod tests;
@@ -63,11 +63,11 @@ pub use command::{
 };
 pub use command::{HealData, MarkQuotas, PutExpiringKey, SetSuspended, SuspensionTarget};
 pub use command::{SetBucketSite, SetSite, Share};
-pub use compat::format1::{VERSIONS_ENABLED, pointed_version};
 pub use counter::Underflow;
 pub use digest::StateHash;
 pub use entry::{Entry, MAX_ENTRY_BYTES};
 pub use error::{Failure, Fatal};
+pub use kv::format1::{VERSIONS_ENABLED, pointed_version};
 pub use kv::{DRIVER_PREFIX, SHORT_LIVED_KINDS};
 pub use machine::containers::planned_scans::{ContainerScans, planned_scans, scans_container};
 pub use machine::{AppliedEntry, apply};

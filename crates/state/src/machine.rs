@@ -7,6 +7,7 @@ pub(crate) mod admin;
 pub(crate) mod chunks;
 pub(crate) mod containers;
 mod dates;
+mod first_commands;
 mod irreversible;
 pub(crate) mod multipart;
 pub(crate) mod objects;
@@ -20,7 +21,6 @@ pub(crate) mod validate;
 use crate::{
     Command, CommandResponse, Conversion, Date, Entry, EntryBatch, Fatal, LogTime, RatedConversion,
     Reply, Underflow,
-    compat::commands,
     error::ApplyError,
     kv::partition::PartitionRecord,
     machine::{
@@ -40,6 +40,7 @@ use crate::{
         packs::{inline, pack},
     },
     reason::Reason,
+    replay::Features,
     txn::{Changes, Txn},
 };
 use kvstore::{Change, Read};
@@ -72,30 +73,13 @@ pub(crate) struct ApplyContext<'a> {
 }
 
 impl ApplyContext<'_> {
-    /// Whether version records link to the current version and to the null revision.
-    fn has_revision_links(&self) -> bool {
-        self.partition.feature_level >= level::VERSIONS
+    pub(crate) fn features(&self) -> Features {
+        self.partition.features()
     }
 
-    /// Whether volumes have a status record, and queued repairs count all lost volumes.
-    fn has_volume_status(&self) -> bool {
-        self.partition.feature_level >= level::MAINTENANCE
-    }
-
-    /// Whether accounts have a usage, and access keys record who restricted them.
-    fn has_quotas(&self) -> bool {
-        self.partition.feature_level >= level::QUOTAS
-    }
-
-    /// Whether touches emit events.
-    fn has_touch_events(&self) -> bool {
-        self.partition.feature_level >= level::TOUCHES
-    }
-
-    /// Whether data has authenticated encryption. Older releases accept any bytes as a sealed key, so below feature level
-    /// 12 no key counts as one of that format.
+    /// Whether data has authenticated encryption.
     fn is_authenticated(&self, protection: &Protection) -> bool {
-        self.partition.feature_level >= level::AUTHENTICATED_ENCRYPTION
+        self.features().has_authenticated_encryption()
             && cipher::is_authenticated(protection.encryption.as_ref())
     }
 
@@ -134,7 +118,7 @@ pub(crate) fn run(
     let time = LogTime::from_micros(entry.time);
     partition.log_time = previous.max(time);
     let leader_clock = Date::from_micros(entry.time.saturating_sub(entry.ahead));
-    let writer = if level >= level::WRITERS { entry.writer.clone() } else { None };
+    let writer = if partition.features().has_writers() { entry.writer.clone() } else { None };
     let mut cx = ApplyContext {
         txn: Txn::new(view),
         partition,
@@ -205,7 +189,7 @@ fn execute(cx: &mut ApplyContext, command: &Command) -> Result<CommandResponse, 
         Command::UpdateContainer(command) => container::update(cx, command),
         Command::DeleteContainer { container } => container::delete(cx, container),
         Command::Commit(command) => commit::commit(cx, command),
-        Command::DeleteObject(command) => commands::delete_object(cx, command),
+        Command::DeleteObject(command) => first_commands::delete_object(cx, command),
         Command::UpdateObject(command) => metadata::update(cx, command),
         Command::Abort { blob } => blob::abort(cx, blob),
         Command::RaiseFence { millis } => blob::advance_watermark(cx, *millis),
@@ -231,7 +215,7 @@ fn execute(cx: &mut ApplyContext, command: &Command) -> Result<CommandResponse, 
         Command::Truncate(command) => truncate::truncate(cx, command),
         Command::Drain(command) => object::drain(cx, command),
         Command::Purge(command) => purge::purge(cx, command),
-        Command::Flush(command) => commands::flush(cx, command),
+        Command::Flush(command) => first_commands::flush(cx, command),
         Command::SetFrozen(command) => container::set_frozen(cx, command),
         Command::RefreshContainer { account, container } => {
             container::refresh(cx, account, container)
@@ -240,7 +224,7 @@ fn execute(cx: &mut ApplyContext, command: &Command) -> Result<CommandResponse, 
         Command::FlushAccount { account } => totals::flush(cx, account),
         Command::RecordScan(command) => scan::record(cx, command),
         Command::CreateSnapshot(command) => snapshot::create(cx, command),
-        Command::ImportVersion(command) => commands::import_version(cx, command),
+        Command::ImportVersion(command) => first_commands::import_version(cx, command),
         Command::DropImported(command) => snapshot::drop_imported(cx, command),
         Command::PublishSnapshot(command) => snapshot::publish(cx, command),
         Command::DiscardSnapshot(command) => snapshot::discard(cx, command),
@@ -359,38 +343,41 @@ fn convert(cx: &mut ApplyContext, rated: &RatedConversion) -> Result<CommandResp
     }
 }
 
+/// Raises the level, and converts the records for every level that it passes.
 fn raise_feature_level(cx: &mut ApplyContext, level: u32) -> Result<CommandResponse, ApplyError> {
     // An upgrade requires every replica to support the feature level. A replica that does not must halt.
     if level > level::HIGHEST {
         return Err(Fatal::FeatureLevel { level, known: level::HIGHEST }.into());
     }
-    let before = cx.partition.feature_level;
+    let before = cx.features();
+    let level_before = cx.partition.feature_level;
     cx.partition.feature_level = cx.partition.feature_level.max(level);
-    if cx.has_volume_status() {
+    let after = cx.features();
+    if after.has_volume_status() {
         volume::backfill_down_since(cx)?;
     }
-    if cx.has_quotas() && before < level::QUOTAS {
+    if after.has_quotas() && !before.has_quotas() {
         quota::count_all(cx)?;
     }
-    if level >= level::BUCKET_NAMES && before < level::BUCKET_NAMES {
+    if after.has_bucket_names() && !before.has_bucket_names() {
         bucket_name::index_all(cx)?;
     }
-    if level >= level::IAM && before < level::IAM {
+    if after.has_identities() && !before.has_identities() {
         identity::upgrade(cx, before)?;
     }
-    if level >= level::USER_INDEX && before < level::USER_INDEX {
+    if after.has_user_index() && !before.has_user_index() {
         user::index_all(cx)?;
     }
-    if level >= level::IAM_STORAGE_LIMIT && before < level::IAM_STORAGE_LIMIT {
+    if after.has_iam_usage() && !before.has_iam_usage() {
         iam_usage::count_all(cx)?;
     }
-    if level >= level::SUSPENSIONS && before < level::SUSPENSIONS {
+    if after.has_suspensions() && !before.has_suspensions() {
         suspension::suspend_grants_of_former_accounts(cx)?;
     }
-    if level >= level::BOUND_POLICIES && before < level::BOUND_POLICIES {
+    if level >= level::BOUND_POLICIES && level_before < level::BOUND_POLICIES {
         identity::bind_all_apis(cx)?;
     }
-    if level >= level::DATES && before < level::DATES {
+    if after.has_dates() && !before.has_dates() {
         cx.accept_clock();
     }
     Ok(CommandResponse::Done)

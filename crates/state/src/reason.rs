@@ -12,8 +12,6 @@
 //! A caller who may write or delete need not be allowed to read. So a message about an object or a quota has only what
 //! the request has named, and the rule that rejects it: no ETag, size, version, usage or other name. Older arguments of
 //! that kind stay, because they are recorded.
-//!
-//! Below feature level 12 the message itself is recorded, and comes from `compat::messages`.
 
 use crate::{
     MAX_EVENT_BATCH, MAX_EXPIRED, MAX_EXTENTS, MAX_LOST, MAX_METACHUNKS, MAX_MOVES,

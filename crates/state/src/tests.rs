@@ -2,6 +2,7 @@
 //! `naive` is the reference model for `random`; `histories` has a model of its own.
 
 mod harness;
+mod level;
 mod objects;
 
 mod access_keys;

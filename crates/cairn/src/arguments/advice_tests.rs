@@ -8,13 +8,12 @@ use proc_macro2::{TokenStream, TokenTree};
 use std::path::{Path, PathBuf};
 
 /// Paths whose texts are no advice, or are stored and matched by other releases.
-const SKIPPED: [&str; 6] = [
+const SKIPPED: [&str; 5] = [
     "tests",
     "cairn/src/arguments",
     "cairn/src/manual",
     "model/src/error_condition/replica.rs",
     "python/",
-    "state/src/compat/messages.rs",
 ];
 
 fn source_files(directory: &Path, files: &mut Vec<PathBuf>) {

@@ -196,13 +196,8 @@ impl Partition {
     ) -> Self {
         let (proposals, queue) = CommandLanes::new();
         let (readers, requests) = mpsc::unbounded_channel();
-        let proposing = tokio::spawn(propose_batches(
-            replica.raft.clone(),
-            replica.store.clone(),
-            admission.clone(),
-            peers,
-            queue,
-        ));
+        let proposing =
+            tokio::spawn(propose_batches(replica.raft.clone(), admission.clone(), peers, queue));
         let confirming =
             tokio::spawn(reads::confirm_reads(replica.raft.clone(), admission.clone(), requests));
         let now = Instant::now();

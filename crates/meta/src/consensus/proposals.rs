@@ -10,23 +10,18 @@ pub use lanes::{CommandLanes, LaneSender};
 
 use super::{
     partition::{DEADLINE, LEASE, RequestError, unknown_outcome},
-    raft::{BatchReplies, CommandBatch, EncodedEntry, Raft, TypeConfig, address_of, sequence},
+    raft::{BatchReplies, CommandBatch, EncodedEntry, Raft, TypeConfig, address_of},
 };
-use crate::{
-    peers::{
-        admission_state::AdmissionState, connections::PeerConnections, window::MIN_WINDOW_BYTES,
-    },
-    storage::fence,
+use crate::peers::{
+    admission_state::AdmissionState, connections::PeerConnections, window::MIN_WINDOW_BYTES,
 };
 use futures::future::maybe_done;
-use kvstore::Store;
 use model::{Error, ErrorKind, error_condition::overloaded};
 use openraft::{
     async_runtime::WatchReceiver,
     errors::{ClientWriteError, ForwardReason},
     impls::ProgressResponder,
 };
-use state::Date;
 use std::{pin::pin, sync::Arc, time::Duration};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, oneshot},
@@ -61,12 +56,6 @@ const LINGER_CALLERS: usize = 3;
 pub struct PendingCommand {
     /// The command, encoded for the log.
     pub entry: EncodedEntry,
-    /// The log time that the command carries.
-    pub time: u64,
-    /// The feature level at which it was encoded.
-    pub level: u32,
-    /// Whether its effect depends on an object's expiry.
-    pub depends_on_expiry: bool,
     /// Whether it carries inline data.
     pub has_inline_data: bool,
     /// The number of multipart upload parts that the command assembles.
@@ -79,13 +68,10 @@ pub struct PendingCommand {
 /// the next sync.
 pub async fn propose_batches(
     raft: Raft,
-    store: Arc<dyn Store>,
     admission: Arc<AdmissionState>,
     peers: Arc<PeerConnections>,
     mut lanes: CommandLanes,
 ) {
-    // The latest time that a command carried.
-    let mut log_time = 0;
     let in_flight = Arc::new(Semaphore::new(PERMITS));
     let mut last_batch_len = 0;
     let mut was_full = false;
@@ -110,7 +96,7 @@ pub async fn propose_batches(
             return;
         }
         let max_bytes = if is_sole_voter { SOLO_BATCH_BYTES } else { MIN_WINDOW_BYTES };
-        let mut batch = lanes.take(max_bytes);
+        let batch = lanes.take(max_bytes);
         last_batch_len = batch.len();
         was_full = !is_sole_voter && lanes.has_left_commands();
         if was_full {
@@ -119,20 +105,6 @@ pub async fn propose_batches(
             drop(permit.split(excess));
         }
         if batch.is_empty() {
-            continue;
-        }
-
-        log_time = batch.iter().map(|pending| pending.time).fold(log_time, u64::max);
-        let clock = admission.now();
-        // Log time, which never goes back, can be ahead of the clock. Objects must not expire early because of that.
-        let may_expire_early =
-            log_time > clock && batch.iter().any(|pending| pending.depends_on_expiry);
-        if may_expire_early
-            && let Err(error) = spare_unexpired(&raft, &*store, clock, &mut batch).await
-        {
-            for pending in batch {
-                let _ = pending.reply_to.send(Err(error.clone()));
-            }
             continue;
         }
 
@@ -197,39 +169,6 @@ async fn write_batch(
             }
         }
     }
-}
-
-/// Rewrites a batch so that no command treats an object as expired before the clock has reached its
-/// expiry. Each command is checked against the state that it will be applied to.
-async fn spare_unexpired(
-    raft: &Raft,
-    store: &dyn Store,
-    clock: u64,
-    batch: &mut [PendingCommand],
-) -> Result<(), RequestError> {
-    // Once this returns, all earlier log entries are applied locally.
-    let Ok(Ok(barrier)) = timeout(DEADLINE, raft.client_write(CommandBatch(Vec::new()))).await
-    else {
-        return Err(RequestError::NotLeader { leader: None, proposed: false });
-    };
-    let index = barrier.log_id.index + 1;
-    let failed = |fatal: state::Fatal| fence::read_error(fatal);
-    let view = store.snapshot();
-    let mut state = state::EntryBatch::new(&*view);
-    for (ordinal, pending) in batch.iter_mut().enumerate() {
-        let entry = state::Entry::decode(sequence(index, ordinal), &pending.entry.0);
-        let mut entry = entry.map_err(failed)?;
-        if pending.depends_on_expiry {
-            entry
-                .command
-                .spare_unexpired(state.view(), Date::from_micros(clock))
-                .map_err(failed)?;
-            pending.entry = EncodedEntry(entry.encode(pending.level)?.into());
-        }
-        // This changes only the batch in memory, against which the next command is checked.
-        let _ = state.apply(&entry).map_err(failed)?;
-    }
-    Ok(())
 }
 
 type WriteResult = Result<BatchReplies, ClientWriteError<TypeConfig>>;

@@ -139,7 +139,7 @@ impl Services {
         // Redirect first: the leader may have the free space that this node lacks.
         partition.check_is_leader()?;
         self.node.admission.check_log()?;
-        if command.proposal_level() > partition.feature_level() {
+        if command.level() > partition.feature_level() {
             // A rejection for a low feature level is final, and a new leader may not have applied the upgrade yet.
             // This read waits until it has.
             drop(partition.linearizable_view().await?);

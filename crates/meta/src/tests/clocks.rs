@@ -143,7 +143,7 @@ async fn a_lock_object_has_one_holder_until_it_expires_by_the_clock() {
     let propose = |command| partition.propose(node.now(), None, command);
     let (renewed, removed) = tokio::join!(propose(renewal), propose(removal));
     assert_eq!(renewed.unwrap(), CommandResponse::Done);
-    assert_eq!(removed.unwrap(), CommandResponse::Expired { versions: 0, looked_at: 0 });
+    assert_eq!(removed.unwrap(), CommandResponse::Expired { versions: 0, looked_at: 1 });
     assert_eq!(acquire(41).await, Err(ErrorKind::Precondition));
 
     set_ahead(&cluster, 1201);

@@ -5,14 +5,18 @@ use crate::{
     consensus::raft::{LogStore, SnapshotDir, StateMachine},
     storage::identity::NodeIdentity,
 };
-use kvstore::{MemoryStore, Store};
-use model::PartitionId;
-use state::read;
-use std::{io::Write, process::Command, sync::Arc};
+use kvstore::{MemoryStore, Read, Store};
+use model::{PartitionId, RequestId};
+use state::{DRIVER_PREFIX, read};
+use std::{collections::BTreeMap, io::Write, ops::Bound, process::Command, sync::Arc};
 use tokio::sync::watch;
 use wal::Wal;
 
 const ARCHIVES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released");
+
+// Kinds of records, as in `state/FORMAT.md`.
+const STATE_HASH: u8 = 0x02;
+const RECORDED_REPLY: u8 = 0x50;
 
 /// While a cluster is upgraded, replicas of both releases apply the same log.
 #[tokio::test(flavor = "multi_thread")]
@@ -70,9 +74,27 @@ async fn assert_same_state_after_replay(archive: &str, server: &str) {
                     .unwrap();
             machine.catch_up_to_snapshot().await.unwrap();
         }
-        let [then, now] =
-            [then.snapshot(), store.snapshot()].map(|view| read::state_hash(&*view).unwrap());
-        assert_eq!(now, then, "partition {partition} of {server} in {archive}");
+        let [then, now] = [then.snapshot(), store.snapshot()].map(|view| records(&*view));
+        assert!(now == then, "partition {partition} of {server} in {archive} differs");
     }
     wal.close().await.unwrap();
+}
+
+/// The records of a state, without its hash and the messages of recorded rejections, which only releases 0.1 and 0.2
+/// have stored.
+fn records(view: &dyn Read) -> BTreeMap<Vec<u8>, Vec<u8>> {
+    let mut records = BTreeMap::new();
+    for pair in view.range(Bound::Included(&[DRIVER_PREFIX + 1]), Bound::Unbounded, false) {
+        let (key, mut value) = pair.unwrap();
+        if let [RECORDED_REPLY, id @ ..] = key.as_slice() {
+            let id = RequestId(id.try_into().unwrap());
+            if let Err(error) = read::recorded_reply(view, &id).unwrap().unwrap() {
+                value = format!("{:?} {:?}", error.kind, error.subject).into_bytes();
+            }
+        }
+        if key != [STATE_HASH] {
+            records.insert(key, value);
+        }
+    }
+    records
 }

@@ -157,7 +157,7 @@ impl Node {
         if let Some(target) = self.partitions.get(&destination)
             && target.is_leader()
         {
-            let command = Command::apply_container_states(target.feature_level(), source, states);
+            let command = Command::TakeOverContainers { source, states };
             target.propose(self.now(), None, command).await?;
             return Ok(());
         }

@@ -1,9 +1,8 @@
 //! Commands for S3 buckets: name reservations, creation times, bucket configurations and jobs.
 
-use super::{Command, ContainerState};
+use super::ContainerState;
 use model::{
     AccountName, Claim, ContainerId, ContainerName, DocumentKind, JobId, JobKind, JobStep,
-    PartitionId, level,
 };
 use serde::{Deserialize, Serialize};
 
@@ -65,20 +64,5 @@ pub struct ExpectedJob {
 impl From<&model::Job> for ExpectedJob {
     fn from(job: &model::Job) -> Self {
         Self { configuration_revision: job.document, holder: job.holder, due: job.due }
-    }
-}
-
-impl Command {
-    /// The command that applies container states to accounts in a partition at `level`.
-    pub fn apply_container_states(
-        level: u32,
-        source: PartitionId,
-        states: Vec<DatedState>,
-    ) -> Self {
-        if level >= level::ACCESS_KEYS {
-            return Self::TakeOverContainers { source, states };
-        }
-        let states = states.into_iter().map(|dated| dated.state).collect();
-        Self::ApplyContainerStates { source, states }
     }
 }

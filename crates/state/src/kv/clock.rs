@@ -1,14 +1,11 @@
-//! What a partition remembers of its leaders' clocks (feature level 13).
+//! What a partition remembers of its leaders' clocks.
 //!
 //! Log time stays ahead after a clock was set back. Dates then follow the clock, and this record relates the two.
 
 use super::{Record, RecordKey, RecordKind, get, put};
-use crate::{Date, Fatal, LogTime, Reserved, micros, txn::Txn};
+use crate::{Date, Fatal, LogTime, Reserved, micros, replay::Features, txn::Txn};
 use kvstore::Read;
-use model::{
-    clock::{self, ClockJump, ClockSteps},
-    level,
-};
+use model::clock::{self, ClockJump, ClockSteps};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -89,10 +86,10 @@ pub(crate) fn date(log_time: LogTime, clock: Date) -> Date {
     if assumed.is_future(clock) { clock } else { assumed }
 }
 
-/// The time by which unconfirmed `steps` prolong a period that began at `date`, at a feature level.
-pub(crate) fn delay(steps: &ClockSteps, date: Date, feature_level: u32) -> Duration {
+/// The time by which unconfirmed `steps` prolong a period that began at `date`.
+pub(crate) fn delay(steps: &ClockSteps, date: Date, features: Features) -> Duration {
     let start = date.as_micros();
-    Duration::from_micros(if feature_level >= level::SEPARATE_DOWNTIMES {
+    Duration::from_micros(if features.has_separate_downtimes() {
         steps.delay(start)
     } else {
         steps.delay_if_shown(start).unwrap_or_else(|| steps.longest_delay())
@@ -106,11 +103,11 @@ impl ClockHistory {
         previous: LogTime,
         log_time: LogTime,
         date: Date,
-        feature_level: u32,
+        features: Features,
     ) {
         let before = self.estimate(previous);
         if before.is_future(date) {
-            self.record_step(before, date, feature_level);
+            self.record_step(before, date, features);
             let undoes_jump = (self.gap.0..self.gap.1).contains(&(date + MAX_SKEW));
             if undoes_jump {
                 // The rest of the gap still explains the second step of a correction, but no later setback.
@@ -132,10 +129,10 @@ impl ClockHistory {
         &mut self,
         reported: Option<ClockJump>,
         date: Date,
-        feature_level: u32,
+        features: Features,
     ) {
         if let Some(ClockJump { from, to }) = reported {
-            self.record_step(Date::from_micros(from), Date::from_micros(to), feature_level);
+            self.record_step(Date::from_micros(from), Date::from_micros(to), features);
         }
         self.jump = match (self.jump, reported) {
             (Some(known), Some(new)) if known.is_doubted(new.from) => {
@@ -146,9 +143,9 @@ impl ClockHistory {
         };
     }
 
-    fn record_step(&mut self, before: Date, after: Date, feature_level: u32) {
+    fn record_step(&mut self, before: Date, after: Date, features: Features) {
         self.recent_steps.record(before.as_micros(), after.as_micros());
-        if feature_level < level::SEPARATE_DOWNTIMES {
+        if !features.has_separate_downtimes() {
             self.recent_steps.merge_down_to(MAX_RECENT_STEPS);
         }
     }
@@ -185,8 +182,8 @@ impl ClockHistory {
     }
 
     /// Forgets the jump and all steps.
-    pub(crate) fn confirm(&mut self, txn: &mut Txn, feature_level: u32) {
-        if feature_level >= level::SEPARATE_DOWNTIMES && self.may_have_earlier_steps() {
+    pub(crate) fn confirm(&mut self, txn: &mut Txn, features: Features) {
+        if features.has_separate_downtimes() && self.may_have_earlier_steps() {
             txn.delete(EarlierSteps::key().into_bytes());
         }
         self.jump = None;

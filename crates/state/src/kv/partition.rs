@@ -5,6 +5,7 @@ use crate::{
     Fatal, LogTime, Reserved, StateHash,
     added::{self, AddedField},
     codec,
+    replay::Features,
     txn::Txn,
 };
 use kvstore::Read;
@@ -112,6 +113,10 @@ impl PartitionRecord {
 
     pub(crate) fn write(&self, txn: &mut Txn) -> Result<(), Fatal> {
         put(txn, Self::key(), self)
+    }
+
+    pub(crate) fn features(&self) -> Features {
+        Features::of(self.feature_level)
     }
 
     pub(crate) fn sequence(&mut self) -> u64 {

@@ -17,9 +17,8 @@ pub(crate) struct RequestRecord {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum RecordedOutcome {
     Accepted(CommandResponse),
-    /// Below feature level 12.
+    /// Only releases 0.1 and 0.2 have written it.
     RejectedWithMessage(model::Error),
-    /// From feature level 12 on.
     Rejected(Reason),
 }
 

@@ -25,7 +25,7 @@ use crate::{
     },
     reason::Reason,
 };
-use model::{clock::ClockJump, level};
+use model::clock::ClockJump;
 use std::time::Duration;
 
 const DAY: Duration = Duration::from_hours(24);
@@ -34,23 +34,22 @@ const DAY: Duration = Duration::from_hours(24);
 const MAX_EXCESS_RETENTION: Duration = DAY;
 
 impl ApplyContext<'_> {
-    /// Whether dates follow the clock.
-    pub(crate) fn has_dates(&self) -> bool {
-        self.partition.feature_level >= level::DATES
-    }
-
     pub(crate) fn log_time(&self) -> LogTime {
         self.partition.log_time
     }
 
     /// The leader's time of day, which is never later than log time. Entries below feature level 2 do not carry it.
     pub(super) fn clock(&self) -> Date {
-        if self.has_revision_links() { self.leader_clock } else { self.log_time().assumed_date() }
+        if self.features().has_revision_links() {
+            self.leader_clock
+        } else {
+            self.log_time().assumed_date()
+        }
     }
 
     /// The date of this entry.
     pub(crate) fn date(&self) -> Date {
-        if self.has_dates() {
+        if self.features().has_dates() {
             clock::date(self.log_time(), self.leader_clock)
         } else {
             self.log_time().assumed_date()
@@ -88,7 +87,7 @@ impl ApplyContext<'_> {
         }
         let steps = self.clock_steps.get_or_init(|| self.partition.clock.all_steps(&self.txn));
         let skipped = match steps {
-            Ok(steps) => clock::delay(steps, record.created, self.partition.feature_level),
+            Ok(steps) => clock::delay(steps, record.created, self.features()),
             // The error stays in `clock_steps`, and fails the whole entry after the command.
             Err(_) => Duration::MAX,
         };
@@ -114,11 +113,11 @@ impl ApplyContext<'_> {
 
     /// Takes note of this entry's clock. `previous` is the log time before the entry.
     pub(super) fn observe_clock(&mut self, previous: LogTime, jump: Option<ClockJump>) {
-        if self.has_dates() {
+        if self.features().has_dates() {
             let date = self.date();
-            let level = self.partition.feature_level;
-            self.partition.clock.observe(previous, self.partition.log_time, date, level);
-            self.partition.clock.observe_jump(jump, date, level);
+            let features = self.features();
+            self.partition.clock.observe(previous, self.partition.log_time, date, features);
+            self.partition.clock.observe_jump(jump, date, features);
         }
     }
 
@@ -131,7 +130,8 @@ impl ApplyContext<'_> {
 
     /// Counts the time that the clock has skipped as passed.
     pub(super) fn confirm_clock(&mut self) {
-        self.partition.clock.confirm(&mut self.txn, self.partition.feature_level);
+        let features = self.features();
+        self.partition.clock.confirm(&mut self.txn, features);
     }
 
     /// The recent setback after which the clock may be behind. It does not concern a container that was created since,

@@ -10,9 +10,11 @@ pub(crate) mod sync;
 
 use super::ApplyContext;
 use crate::{
-    compat::format1,
     error::ApplyError,
-    kv::containers::container::{self, ContainerRecord},
+    kv::{
+        containers::container::{self, ContainerRecord},
+        format1,
+    },
 };
 use model::ContainerId;
 

@@ -3,14 +3,12 @@
 use super::ApplyContext;
 use crate::{
     CommandResponse, Entry, Fatal, LogTime, Reply,
-    compat::messages,
     kv::{
         self, IndexEntry,
         request::{self, RecordedOutcome},
     },
     reason::Reason,
 };
-use model::level;
 use std::time::Duration;
 
 /// How long a reply is kept.
@@ -40,15 +38,7 @@ pub(super) fn record(
 ) -> Result<Reply, Fatal> {
     let outcome = match result {
         Ok(response) => RecordedOutcome::Accepted(response),
-        Err(reason) if cx.partition.feature_level >= level::REASON_CODES => {
-            RecordedOutcome::Rejected(reason)
-        }
-        // Older releases record the text of a rejection, and all replicas must write the same bytes. A reason without
-        // such a text cannot occur at this feature level.
-        Err(reason) => match messages::error(&reason) {
-            Some(error) => RecordedOutcome::RejectedWithMessage(error),
-            None => RecordedOutcome::Rejected(reason),
-        },
+        Err(reason) => RecordedOutcome::Rejected(reason),
     };
     let Some(id) = &entry.request else { return Ok(outcome.into_reply()) };
     let at = cx.log_time();

@@ -29,7 +29,7 @@ use crate::{
     reason::Reason,
 };
 use model::{
-    AccountName, AccountNumber, Hash, level,
+    AccountName, AccountNumber, Hash,
     sites::{AccountMirror, MirrorRole, SharedMark, SharedName, restriction::Restriction},
 };
 
@@ -181,7 +181,7 @@ fn item_digest(
 /// Rejects a change of rights during a switch, if it might no longer reach the other site. A grant is rejected as soon
 /// as the writes of objects stop, and a revocation only during the handover.
 pub(crate) fn check_not_switching(cx: &ApplyContext, command: &Command) -> Result<(), ApplyError> {
-    if cx.partition.feature_level < level::SITES {
+    if !cx.features().has_sites() {
         return Ok(());
     }
     if let Some(account) = account_of_grant(command)

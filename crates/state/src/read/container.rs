@@ -5,13 +5,13 @@ mod objects;
 use super::{MAX_PAGE_ENTRIES, revisions::RevisionReader};
 use crate::{
     Failure, Fatal,
-    compat::format1,
     kv::{
         self,
         containers::{
             container::{self, ContainerRecord},
             irreversible::{self, ChangeKind, IrreversibleChange},
         },
+        format1,
         key::RecordKey,
         partition::PartitionRecord,
         properties,
@@ -20,7 +20,7 @@ use crate::{
 use kvstore::{Pairs, Read};
 use model::{
     AccountName, AuthoredEntry, Authorship, BucketUsage, Container, ContainerId, ContainerName,
-    Frozen, JobId, ListQuery, Listing, ObjectEntry, PolicyName, Properties, level,
+    Frozen, JobId, ListQuery, Listing, ObjectEntry, PolicyName, Properties,
 };
 use std::ops::{Bound, Range};
 
@@ -66,7 +66,7 @@ fn upgraded(
     mut container: ContainerRecord,
 ) -> Result<ContainerRecord, Fatal> {
     let has_format1 = container.format1_ids.is_none();
-    if has_format1 && PartitionRecord::read(view)?.feature_level >= level::VERSIONS {
+    if has_format1 && PartitionRecord::read(view)?.features().has_revision_links() {
         format1::upgrade_container(view, id, &mut container)?;
     }
     Ok(container)

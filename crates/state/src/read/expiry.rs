@@ -74,7 +74,7 @@ pub fn expired(
         let mut is_due = true;
         // The time that the clock has skipped since a version was created does not count.
         if has_delays && let Some(record) = version::exact(view, &id, &object, version)? {
-            let delay = clock::delay(&clock_steps, record.created, partition.feature_level);
+            let delay = clock::delay(&clock_steps, record.created, partition.features());
             is_due = seconds.date() + delay <= clock;
         }
         if is_writable && is_due {
@@ -100,7 +100,7 @@ pub fn delayed_expiry(view: &dyn Read, clock: Date) -> Result<Option<ContainerId
         }
         if containers.is_writable(id)?
             && let Some(record) = version::exact(view, &id, &object, version)?
-            && clock::delay(&clock_steps, record.created, partition.feature_level) > Duration::ZERO
+            && clock::delay(&clock_steps, record.created, partition.features()) > Duration::ZERO
         {
             return Ok(Some(id));
         }

@@ -1,13 +1,13 @@
 //! Revisions as readers see them: with their ids, and whether they are current.
 //!
 //! The *null revision* of an object is the one whose version id is `null`. A version record has links to that revision
-//! and to the current version, unless the record has format 1, which `compat::format1` interprets.
+//! and to the current version, unless the record has format 1, which `kv::format1` interprets.
 
 use crate::{
     Date, Failure, Fatal, LockClock, UnixSeconds,
-    compat::format1,
     kv::{
         containers::container::{self, ContainerRecord, Format1Ids},
+        format1,
         objects::version::{self, CurrentLink, VersionRecord},
     },
 };

@@ -1,8 +1,8 @@
 //! Rules of access keys and of the master key.
 
-use super::{harness::TestPartition, users};
+use super::{harness::TestPartition, level, users};
 use crate::{AccessKeyRef, Command, PutAccessKey, PutMasterKey, read};
-use model::{ErrorKind, MAX_ACCESS_KEYS, Role, Sealed, level};
+use model::{ErrorKind, MAX_ACCESS_KEYS, Role, Sealed};
 
 pub(super) fn new_key(id: &str, user: &str) -> Command {
     let (id, user) = (id.parse().unwrap(), user.parse().unwrap());
@@ -21,7 +21,6 @@ const USERS: [&str; 3] = ["a:u", "a:uu", "b:u"];
 fn new_partition() -> TestPartition {
     let mut partition = TestPartition::new();
     partition.apply_ok(users::init_cluster());
-    partition.upgrade();
     for user in USERS {
         partition.apply_ok(users::create(user, Role::Writer));
     }
@@ -81,7 +80,7 @@ fn from_level_12_a_user_lifts_only_its_own_restrictions() {
         [set(user, Some(true), None), set(user, None, Some(None)), delete]
             .map(|command| partition.dry_run_error(command))
     };
-    let mut partition = TestPartition::new();
+    let mut partition = TestPartition::at(level::FIRST);
     partition.apply_ok(users::init_cluster());
     partition.apply_ok(Command::RaiseFeatureLevel { level: level::MEMBERS });
     partition.apply_ok(users::create("a:u", Role::Writer));

@@ -2,6 +2,7 @@
 
 use super::{
     harness::{START, TestPartition, create_container},
+    level,
     objects::{SECOND, container},
 };
 use crate::{ClaimBucket, Command, CommandResponse, PutDocument, kv::RecordKind, read};
@@ -65,20 +66,16 @@ fn a_renewed_reservation_survives_the_release_of_the_earlier_one() {
 }
 
 #[test]
-fn listings_have_creation_times_once_both_partitions_are_upgraded() {
-    for (source, destination, created) in [(4, 5, None), (5, 4, None), (5, 5, Some(START + 1))] {
-        let (mut partition, id) = TestPartition::with_container(Versioning::Suspended);
+fn listings_have_creation_times_from_level_5_on() {
+    for (source, created) in [(4, None), (5, Some(START + 1))] {
+        let (mut partition, id) =
+            TestPartition::with_container_at(level::FIRST, Versioning::Suspended);
         partition.apply_ok(Command::RaiseFeatureLevel { level: source });
         partition.put(&id, "o", 1);
         let states = read::outbox(&partition.memory, 0, 9).unwrap().states;
         let (mut account_partition, account) =
             (TestPartition::new(), states[0].state.account.clone());
-        account_partition.apply_ok(Command::RaiseFeatureLevel { level: destination });
-        account_partition.apply_ok(Command::apply_container_states(
-            destination,
-            PartitionId(1),
-            states,
-        ));
+        account_partition.apply_ok(Command::TakeOverContainers { source: PartitionId(1), states });
         account_partition.apply_ok(Command::RefreshAccount { account: account.clone() });
         let query = ListQuery { limit: 9, ..Default::default() };
         let mut page = read::list_containers(&account_partition.memory, &account, &query).unwrap();

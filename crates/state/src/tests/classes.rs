@@ -1,8 +1,8 @@
 //! Classes of volumes and policies.
 
-use super::samples::partition_at;
+use super::{level, samples::partition_at};
 use crate::{Command, OpenVolume, RegisterVolume, read};
-use model::{Method, Policy, VolumeKind, level};
+use model::{Method, Policy, VolumeKind};
 
 fn volume(number: u8) -> Box<OpenVolume> {
     let (identity, location) = (format!("{number:032}"), format!("s3.{number}").parse().unwrap());

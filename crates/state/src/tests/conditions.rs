@@ -1,6 +1,6 @@
 //! Conditions are checked when a command is applied, so they decide races.
 
-use super::{harness::TestPartition, objects::*};
+use super::{harness::TestPartition, level, objects::*};
 use crate::{DescribeObject, RemoveObject, StoreObject};
 use model::{
     Condition::{self, *},
@@ -194,7 +194,7 @@ fn a_delete_sees_the_expiry_that_a_post_has_just_set() {
 
 #[test]
 fn an_upload_that_began_before_the_upgrade_follows_the_new_rules() {
-    let (mut partition, c) = TestPartition::with_container(Versioning::Suspended);
+    let (mut partition, c) = TestPartition::with_container_at(level::FIRST, Versioning::Suspended);
     partition.apply_ok(legacy_versions_enabled(false));
     partition.put(&c, "o", 1);
     let early_commit = partition.build_commit(&c, "o", 2);

@@ -5,7 +5,6 @@ use crate::{Command, PutMasterKey, PutUser, read};
 use model::{
     ErrorKind, Hash, IdentityName, Role, Sealed, TokenKind,
     iam::{ConsoleLogin, ShareLink},
-    level,
 };
 
 const FUTURE: u64 = 1 << 40;
@@ -46,7 +45,6 @@ pub(super) fn samples() -> Vec<Command> {
 fn new_partition() -> TestPartition {
     let mut partition = TestPartition::new();
     partition.apply_ok(users::init_cluster());
-    partition.apply_ok(Command::RaiseFeatureLevel { level: level::ENDED_LOGINS });
     for user in ["a:s", "a:t"] {
         partition.apply_ok(users::create(user, Role::Writer));
     }

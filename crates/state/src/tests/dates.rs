@@ -1,10 +1,10 @@
 //! Dates and default retentions while log time is ahead of the clock.
 
-use super::{harness::TestPartition, objects::*};
+use super::{harness::TestPartition, level, objects::*};
 use crate::{Command, Date, LockObject, StoreObject, read};
 use model::{
     DefaultRetention, ErrorKind, LockMode, ObjectEntry, Period, Retention, Rules, Version,
-    Versioning, Which, clock::ClockJump, level,
+    Versioning, Which, clock::ClockJump,
 };
 
 const HOUR: u64 = 3600 * SECOND;
@@ -26,7 +26,7 @@ impl TestPartition {
 
 /// A partition at a feature level, whose container has a default retention of one day.
 pub(super) fn with_retention(level: u32) -> TestPartition {
-    let (mut partition, _) = TestPartition::with_container(Versioning::Unlimited);
+    let (mut partition, _) = TestPartition::with_container_at(level::FIRST, Versioning::Unlimited);
     partition.apply_ok(Command::RaiseFeatureLevel { level });
     let default = DefaultRetention { mode: LockMode::Compliance, period: Period::Days(1) };
     partition.apply_ok(lock_container(Some(default)));
@@ -64,7 +64,7 @@ fn dates_follow_a_corrected_clock_from_level_13_on() {
 
 #[test]
 fn a_clock_that_undoes_its_jump_is_trusted_at_once() {
-    let mut partition = with_retention(level::DATES);
+    let mut partition = with_retention(level::HIGHEST);
     let now = partition.time + 20 * SECOND;
     partition.set_clock(now + TEN_YEARS);
     partition.store_dated();
@@ -74,7 +74,7 @@ fn a_clock_that_undoes_its_jump_is_trusted_at_once() {
 
 #[test]
 fn a_clock_that_may_be_behind_shortens_no_retention() {
-    let mut partition = with_retention(level::DATES);
+    let mut partition = with_retention(level::HIGHEST);
     let now = partition.time;
     partition.set_clock(now - 8 * HOUR);
     assert_near(retention_start(&partition.store_dated()), now);
@@ -95,7 +95,7 @@ fn a_clock_that_may_be_behind_shortens_no_retention() {
 
 #[test]
 fn an_undone_jump_explains_no_later_setback() {
-    let mut partition = with_retention(level::DATES);
+    let mut partition = with_retention(level::HIGHEST);
     let now = partition.time + 20 * SECOND;
     partition.set_clock(now + TEN_YEARS);
     partition.store_dated();
@@ -112,7 +112,7 @@ fn an_undone_jump_explains_no_later_setback() {
 
 #[test]
 fn a_second_setback_adds_to_the_first() {
-    let mut partition = with_retention(level::DATES);
+    let mut partition = with_retention(level::HIGHEST);
     let wrong = partition.time - TEN_YEARS;
     for clock in [wrong, wrong + 180 * SECOND, wrong] {
         partition.set_clock(clock);
@@ -127,7 +127,7 @@ fn remove_version(partition: &mut TestPartition, entry: &ObjectEntry) -> Result<
 
 #[test]
 fn a_retention_from_a_clock_that_stayed_behind_lasts_its_period() {
-    let mut partition = with_retention(level::DATES);
+    let mut partition = with_retention(level::HIGHEST);
     let now = partition.time;
     partition.set_clock(now - TEN_YEARS);
     partition.apply_ok(lock_container(None));
@@ -159,7 +159,7 @@ fn a_retention_from_a_clock_that_stayed_behind_lasts_its_period() {
 
 #[test]
 fn a_retention_that_a_jump_has_passed_binds_until_the_clock_is_confirmed() {
-    let mut partition = with_retention(level::DATES);
+    let mut partition = with_retention(level::HIGHEST);
     let entry = partition.store_dated();
     let jump = ClockJump { from: partition.time, to: partition.time + TEN_YEARS };
     let mut idle = partition.clone();
@@ -187,7 +187,7 @@ fn a_retention_that_a_jump_has_passed_binds_until_the_clock_is_confirmed() {
 
 #[test]
 fn a_jump_to_just_before_the_end_of_a_retention_ends_it_no_sooner() {
-    let mut partition = with_retention(level::DATES);
+    let mut partition = with_retention(level::HIGHEST);
     let entry = partition.store_dated();
     let jump = ClockJump { from: partition.time, to: partition.time + ONE_DAY - 8 * SECOND };
     partition.set_clock(jump.to + 20 * SECOND);
@@ -197,7 +197,7 @@ fn a_jump_to_just_before_the_end_of_a_retention_ends_it_no_sooner() {
 
 #[test]
 fn an_expiry_that_a_jump_has_passed_waits_until_the_clock_is_confirmed() {
-    let mut partition = with_retention(level::DATES);
+    let mut partition = with_retention(level::HIGHEST);
     let commit = partition.build_commit(&container(), object().as_str(), 10);
     let delete_at = Some(partition.time / SECOND + 2 * 24 * 3600);
     let version = partition.put_commit(crate::Commit { delete_at, ..commit });

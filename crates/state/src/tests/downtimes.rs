@@ -1,11 +1,10 @@
 //! A single node that is switched off again and again, and whose clock nobody confirms.
 
-use super::{dates::with_retention, harness::TestPartition, objects::*};
+use super::{dates::with_retention, harness::TestPartition, level, objects::*};
 use crate::{Command, codec, kv::RecordKind, read};
 use model::{
     ObjectEntry, Rules, Which,
     clock::{ClockJump, ClockStep, ClockSteps},
-    level,
 };
 
 const HOUR: u64 = 3600 * SECOND;

@@ -2,7 +2,7 @@
 
 use super::{
     harness::{MemoryView, START, TestPartition},
-    samples,
+    level, samples,
 };
 use crate::{
     Command, CommandResponse, Entry, EntryBatch, Fatal, MAX_ENTRY_BYTES, PurgeCursor, StateHash,
@@ -18,9 +18,12 @@ use crate::{
     },
     read,
 };
-use model::{ContentId, ErrorKind, Method, Policy, RequestId, Version, VolumeId, level};
+use model::{ContentId, ErrorKind, Method, Policy, RequestId, Version, VolumeId};
 use proptest::prelude::*;
 use std::sync::LazyLock;
+
+/// The number of commands that the previous release knows. Its replicas halt at any other.
+const RELEASED_COMMANDS: u8 = 114;
 
 /// Entries for the commands of release 0.1, which every release supports.
 fn entries() -> Vec<Entry> {
@@ -81,17 +84,18 @@ fn digest(bytes: impl IntoIterator<Item = Vec<u8>>) -> String {
 fn every_command_reads_back() {
     let mut numbers = Vec::new();
     for (level, entry) in entries_of_all_levels() {
-        assert_eq!(entry.command.proposal_level(), level, "{entry:?}");
+        let is_new = level > level::FLOOR;
+        assert_eq!(entry.command.level(), if is_new { level } else { 0 }, "{entry:?}");
         let bytes = entry.encode(level).unwrap();
         assert_eq!(Entry::decode(entry.index, &bytes).unwrap(), entry);
-        if let Some(below) = level.checked_sub(1) {
-            assert_eq!(entry.encode(below).unwrap_err().kind, ErrorKind::Unavailable);
-            let partition = samples::partition_at(below).memory;
-            let halts = matches!(apply(&partition, &entry), Err(Fatal::Entry { .. }));
-            assert_eq!(halts, entry.command.level() == level);
+        if is_new {
+            assert_eq!(entry.encode(level::FLOOR).unwrap_err().kind, ErrorKind::Unavailable);
+            let partition = samples::partition_at(level::FLOOR).memory;
+            assert!(matches!(apply(&partition, &entry), Err(Fatal::Entry { .. })));
         }
         // The command's number follows the format, the clock, the time and the request id.
         let offset = 1 + usize::from(level >= 2) + 8 + if entry.request.is_some() { 17 } else { 1 };
+        assert!(is_new || bytes[offset] < RELEASED_COMMANDS, "{entry:?} needs a feature level");
         numbers.push(bytes[offset]);
     }
     numbers.sort_unstable();
@@ -106,7 +110,7 @@ fn formats_stay_as_they_are() {
     // which needs a new format version or a new feature level.
     let entries = digest(entries().iter().map(|e| e.encode(0).unwrap()));
     let state = digest(sample_state().0.into_iter().flat_map(|(k, v)| [k, v]));
-    assert_eq!([entries.as_str(), &state], ["d85fa2ec694b4782", "668edbd55a0b4c48"]);
+    assert_eq!([entries.as_str(), &state], ["d85fa2ec694b4782", "2674e5a31e31f1db"]);
 }
 
 #[test]

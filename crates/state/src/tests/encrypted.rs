@@ -2,12 +2,13 @@
 
 use super::{
     harness::{TestPartition, blob, container_id},
+    level,
     objects::{all_revisions, container, discard_data, object, remove, set_versioning},
     uploads,
 };
 use crate::{
-    Command, CommandResponse, CreateUpload, Date, Entry, ImportBody, RemoveObject, StoreObject,
-    StorePart, UpdateContainer, apply,
+    Command, CommandResponse, CreateUpload, Date, ImportBody, RemoveObject, StoreObject, StorePart,
+    UpdateContainer,
     read::{self, PartRange},
 };
 use cipher::{KeyId, WrappingKey, stored_size};
@@ -123,20 +124,8 @@ fn a_snapshot_has_the_sizes_of_its_source() {
 
 #[test]
 fn a_key_that_an_older_leader_logged_is_applied_as_that_release_does() {
-    let (mut partition, id) = TestPartition::with_container(Versioning::Suspended);
+    let (mut partition, id) = TestPartition::with_container_at(level::FIRST, Versioning::Suspended);
     partition.apply_ok(Command::RaiseFeatureLevel { level: 11 });
-    let command = encrypt(partition.build_store(Rules::S3, 5)).into();
-    let entry = Entry {
-        index: 9,
-        time: partition.time,
-        ahead: 0,
-        jump: None,
-        expires: None,
-        writer: None,
-        request: None,
-        command,
-    };
-    assert_eq!(entry.encode(11).unwrap_err().kind, ErrorKind::Unavailable);
-    partition.memory.write(apply(&partition.memory, &entry).unwrap().changes);
+    partition.apply_ok(encrypt(partition.build_store(Rules::S3, 5)));
     assert_sizes(&partition, &id, 5, 5);
 }

@@ -138,27 +138,3 @@ fn nothing_expires_in_a_frozen_container() {
     assert_eq!(due_versions(&partition), [version]);
     assert_eq!(apply_expire(&mut partition, c, &[("o", version)]), 1);
 }
-
-#[test]
-fn a_version_not_expired_by_the_leaders_clock_is_kept() {
-    let (mut partition, c) = TestPartition::with_container(Versioning::Suspended);
-    let expired = put(&mut partition, &c, "over", Some(NOW + 5));
-    let live = put(&mut partition, &c, "live", Some(NOW + 50));
-    let clock = (NOW + 10) * 1_000_000;
-    partition.time = (NOW + 100) * 1_000_000;
-    let filter_by_clock = |partition: &TestPartition, mut command: Command| {
-        assert!(command.depends_on_expiry());
-        command.spare_unexpired(&partition.memory, Date::from_micros(clock)).unwrap();
-        command
-    };
-    let expire_both = expire(c, &[("over", expired), ("live", live)]);
-    assert_eq!(filter_by_clock(&partition, expire_both), expire(c, &[("over", expired)]));
-    for (object, rejection) in
-        [("live", Some(ErrorKind::Precondition)), ("over", None), ("x", None)]
-    {
-        let mut commit = partition.build_commit(&c, object, 10);
-        commit.precondition = Precondition::Absent;
-        let command = filter_by_clock(&partition, Command::Commit(Box::new(commit)));
-        assert_eq!(partition.run(command).err().map(|error| error.kind), rejection, "{object}");
-    }
-}

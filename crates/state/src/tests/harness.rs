@@ -1,5 +1,6 @@
 //! An in-memory partition, and builders for commands.
 
+use super::level;
 use crate::{
     ChunkMapSource, Command, CommandResponse, Commit, CommitExtent, CommitMode, ContainerState,
     CreateContainer, DeleteObject, Entry, Fatal, LogTime, Reply, StagePage, apply, kv::RecordKind,
@@ -104,22 +105,27 @@ pub(super) struct TestPartition {
 }
 
 impl TestPartition {
+    /// An empty partition at the highest feature level.
     pub(super) fn new() -> Self {
-        Self {
-            memory: MemoryView::default(),
-            index: 0,
-            time: START,
-            ahead: 0,
-            jump: None,
-            expires: None,
-            writer: None,
-            underflows: None,
-        }
+        Self::at(level::HIGHEST)
     }
 
-    /// A partition at feature level 0 with the empty container `c` of account `a`, and that container's id.
+    /// An empty partition at `level`, for the tests of old entries and of upgrades. Its next entry has the index 1.
+    pub(super) fn at(level: u32) -> Self {
+        let mut partition = Self { time: START - 1, ..Self::default() };
+        if level != level::FIRST {
+            partition.apply_ok(Command::RaiseFeatureLevel { level });
+        }
+        Self { index: 0, time: START, ..partition }
+    }
+
+    /// A partition with the empty container `c` of account `a`, and that container's id.
     pub(super) fn with_container(versioning: Versioning) -> (Self, ContainerId) {
-        let mut partition = Self::new();
+        Self::with_container_at(level::HIGHEST, versioning)
+    }
+
+    pub(super) fn with_container_at(level: u32, versioning: Versioning) -> (Self, ContainerId) {
+        let mut partition = Self::at(level);
         partition.apply_ok(create_container("a", "c", versioning));
         (partition, container_id("a", "c"))
     }

@@ -1,5 +1,5 @@
 //! Random histories of a container, compared with a naive model of revisions. Each starts with the writes of release
-//! 0.1 and its gateway, goes up through the feature levels with old and new commands under both protocols' rules, and
+//! 0.1 and its gateway, goes on at a later feature level with old and new commands under both protocols' rules, and
 //! ends with a snapshot.
 
 mod changes;
@@ -12,11 +12,12 @@ mod sweeps;
 
 use super::{
     harness::TestPartition,
+    level,
     objects::{SECOND, container},
 };
 use crate::{Command, CommandResponse};
 use commands::Naive;
-use model::{ErrorKind, Versioning, level};
+use model::{ErrorKind, Versioning};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 
@@ -49,7 +50,7 @@ struct Run {
 impl Run {
     /// The writes of release 0.1, and an upgrade.
     fn upgraded(legacy_seeds: &[u64], level: u32) -> Self {
-        let (partition, _) = TestPartition::with_container(Versioning::Suspended);
+        let (partition, _) = TestPartition::with_container_at(level::FIRST, Versioning::Suspended);
         let mut run = Self { partition, naive: Naive::new(), history: Vec::new() };
         for seed in legacy_seeds {
             run.partition.time += SECOND / 8;
@@ -67,9 +68,6 @@ impl Run {
             run.partition.time += dice.pick(&[0, 0, SECOND / 3, SECOND]);
             run.partition.ahead = if dice.one_in(8) { 3 * SECOND } else { 0 };
             let command = run.command(dice);
-            if command.level() > run.naive.level {
-                run.apply(Command::RaiseFeatureLevel { level: command.level() });
-            }
             run.apply(command);
         }
         let dice = &mut Dice(seeds.last().copied().unwrap_or_default());
@@ -97,7 +95,8 @@ fn histories_cover_every_command_and_its_rejections() {
     let (mut dice, mut seen) = (Dice(0), BTreeSet::new());
     for _ in 0..100 {
         let seeds: Vec<_> = (0..70).map(|_| dice.below(u64::MAX)).collect();
-        for (command, reply) in Run::from_seeds(&seeds[..10], 2, &seeds[10..]).history {
+        for (command, reply) in Run::from_seeds(&seeds[..10], level::HIGHEST, &seeds[10..]).history
+        {
             let name = format!("{command:?}").split(['(', ' ']).next().unwrap().to_owned();
             seen.insert(format!("{name} {:?}", reply.err()));
         }

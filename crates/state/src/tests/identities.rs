@@ -2,7 +2,7 @@
 
 mod growth;
 
-use super::{harness::TestPartition, users};
+use super::{harness::TestPartition, level, users};
 use crate::{AccessKeyRef, Command, PutAccessKey, PutIdentity, kv::RecordKind, read};
 use model::{
     AccountNumber,
@@ -42,7 +42,7 @@ fn delete(kind: IdentityKind, name: &str) -> Command {
 
 /// A directory that was upgraded from `level` with the user `a:u`.
 fn upgraded_from(level: u32) -> TestPartition {
-    let mut partition = TestPartition::new();
+    let mut partition = TestPartition::at(level::FIRST);
     partition.apply_ok(users::init_cluster());
     partition.apply_ok(Command::RaiseFeatureLevel { level });
     partition.apply_ok(users::create("a:u", Role::Writer));
@@ -191,6 +191,13 @@ fn the_upgrade_makes_policies_bind_every_api() {
     for level in [0, 1, 6, 7, 11] {
         assert_eq!(bind(&upgraded_from(level)), PoliciesBind::All, "from level {level}");
     }
+}
+
+#[test]
+fn the_policies_of_a_new_cluster_bind_every_api() {
+    let mut partition = TestPartition::new();
+    partition.apply_ok(users::init_cluster());
+    assert_eq!(read::policies_bind(&partition.memory).unwrap(), PoliciesBind::All);
 }
 
 fn put_key(key: &KmsKey) -> Command {

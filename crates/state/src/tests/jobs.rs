@@ -3,6 +3,7 @@
 use super::{
     buckets::put_configuration,
     harness::{DAY, TestPartition, delete},
+    level,
     objects::*,
 };
 use crate::{
@@ -12,7 +13,7 @@ use crate::{
 use model::{
     Condition, DocumentKind, ErrorKind, Event, EventKind, Job, JobCounts, JobId,
     JobKind::{self, Lifecycle, Notifications},
-    JobStep, Rules, VersionId, Versioning, Via, Which, level,
+    JobStep, Rules, VersionId, Versioning, Via, Which,
 };
 
 const COUNTS: JobCounts = JobCounts { seen: 3, done: 2, failed: 1 };
@@ -181,7 +182,7 @@ fn touch_container() -> Command {
 
 #[test]
 fn from_level_12_a_touch_repeats_the_event_of_a_version() {
-    let (mut partition, _) = TestPartition::with_container(Versioning::Unlimited);
+    let (mut partition, _) = TestPartition::with_container_at(level::FIRST, Versioning::Unlimited);
     partition.apply_ok(Command::RaiseFeatureLevel { level: level::TOUCHES - 1 });
     partition.apply_ok(put_configuration(DocumentKind::Notifications, Some(b"rules")));
     let old = partition.store(Rules::S3, 1);
@@ -245,7 +246,7 @@ fn a_webhook_is_failing_until_it_accepts_an_event_and_its_dropped_events_are_cou
 
 #[test]
 fn from_level_15_a_long_queue_drops_nothing_and_is_removed_in_steps() {
-    let (mut full, _) = TestPartition::with_container(Versioning::Suspended);
+    let (mut full, _) = TestPartition::with_container_at(level::FIRST, Versioning::Suspended);
     full.apply_ok(Command::RaiseFeatureLevel { level: level::EVENT_BACKLOG - 1 });
     full.apply_ok(put_configuration(DocumentKind::Notifications, Some(b"rules")));
     for size in 0..=MAX_PENDING_EVENTS {

@@ -1,7 +1,7 @@
 //! Object metadata: its *flat form* (release 0.1 stored everything in the media type and the properties) round-trips
 //! byte for byte, and every command enforces its limits.
 
-use super::{harness::TestPartition, objects::*};
+use super::{harness::TestPartition, level, objects::*};
 use crate::{Commit, DescribeObject, StoreObject};
 use model::{
     Checksum, ChecksumAlgorithm, Description, DescriptionChanges, ErrorKind, Header, Notes, Rules,
@@ -16,7 +16,7 @@ proptest! {
         properties in btree_map("(swift:)?(expires|Expires|x-robots-tag|slo)", "[aé]{0,2}", 0..5),
     ) {
         let description = Description::from_flat(&media_type, properties.clone());
-        let (mut partition, c) = TestPartition::with_container(Versioning::Suspended);
+        let (mut partition, c) = TestPartition::with_container_at(level::FIRST, Versioning::Suspended);
         let flat = (media_type.clone(), properties.clone());
         partition.apply_ok(Commit { mime_type: media_type, properties, ..partition.build_commit(&c, "o", 1) });
         let old = partition.head_object(Which::Current);

@@ -1,6 +1,9 @@
 //! Command builders for the object `o` in the container `c` of account `a`, mostly for feature level 2 and later.
 
-use super::harness::{START, TestPartition, container_id, properties};
+use super::{
+    harness::{START, TestPartition, container_id, properties},
+    level,
+};
 use crate::{
     AbortUpload, Command, CommandResponse, Commit, CompleteUpload, CreateUpload, Date,
     DescribeObject, Drain, Expire, FinishTransition, Flush, LockContainer, LockObject, LogTime,
@@ -11,7 +14,6 @@ use crate::{
 use model::{
     ContainerId, ContainerLock, DefaultRetention, DescriptionChanges, ListQuery, ListedName,
     Lookup, ObjectEntry, ObjectName, Precondition, Rules, Version, VersionId, Versioning, Which,
-    level,
 };
 
 pub(super) const SECOND: u64 = 1_000_000;
@@ -150,7 +152,7 @@ impl TestPartition {
     /// A partition at the highest feature level, with the empty container `a/c`. `Versioning::Suspended` means that
     /// versioning is off; S3's *Suspended* is `Versioning::Paused`.
     pub(super) fn at_highest_level(versioning: Versioning) -> Self {
-        let (mut partition, _) = Self::with_container(Versioning::Suspended);
+        let (mut partition, _) = Self::with_container_at(level::FIRST, Versioning::Suspended);
         partition.upgrade();
         partition.apply_ok(set_versioning(versioning));
         partition

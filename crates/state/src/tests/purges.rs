@@ -1,7 +1,10 @@
 //! Operations that need many commands: purging, emptying (`Flush`) and refreshing accounts. Also frozen containers and
 //! content ids.
 
-use super::harness::{TestPartition, container_id, create_container, delete};
+use super::{
+    harness::{TestPartition, container_id, create_container, delete},
+    level,
+};
 use crate::{
     Command, CommandResponse, CommitMode, ContainerCounters, ContainerState, Date, Flush, LogTime,
     MakeCurrent, Purge, SetFrozen, codec,
@@ -79,7 +82,7 @@ proptest! {
 
 #[test]
 fn a_purge_keeps_the_current_version() {
-    let (mut partition, c) = TestPartition::with_container(Versioning::Unlimited);
+    let (mut partition, c) = TestPartition::with_container_at(level::FIRST, Versioning::Unlimited);
     for size in 1..=4 {
         partition.put(&c, "o", size);
     }
@@ -114,7 +117,7 @@ fn a_purge_keeps_the_current_version() {
 
 #[test]
 fn emptying_removes_the_expiry_entry_of_a_version_that_made_another_current() {
-    let (mut partition, c) = TestPartition::with_container(Versioning::Unlimited);
+    let (mut partition, c) = TestPartition::with_container_at(level::FIRST, Versioning::Unlimited);
     partition.apply_ok(Command::RaiseFeatureLevel { level: 2 });
     let version = partition.put(&c, "o", 1);
     let seconds = partition.time / 1_000_000;

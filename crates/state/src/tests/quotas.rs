@@ -2,11 +2,12 @@
 
 use super::{
     harness::{TestPartition, container_id, create_container, delete, properties},
+    level,
     objects::{container, make_current, set_versioning},
     uploads,
 };
 use crate::{Command, MarkQuotas, UpdateContainer, WithinQuota, read};
-use model::{ErrorKind, PartitionId, Quota, Subject, Usage, Versioning, level};
+use model::{ErrorKind, PartitionId, Quota, Subject, Usage, Versioning};
 
 impl TestPartition {
     fn usage(&self) -> (u64, u64) {
@@ -33,7 +34,7 @@ impl TestPartition {
 
 #[test]
 fn a_byte_quota_applies_from_level_12_and_lets_a_container_shrink() {
-    let (mut partition, c) = TestPartition::with_container(Versioning::Suspended);
+    let (mut partition, c) = TestPartition::with_container_at(level::FIRST, Versioning::Suspended);
     partition.apply_ok(Command::RaiseFeatureLevel { level: level::MEMBERS });
     partition.set_quotas(Versioning::Suspended, &[("quota-bytes", "10")]);
     partition.put(&c, "large", 30);

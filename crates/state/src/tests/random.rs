@@ -6,6 +6,7 @@ mod compare;
 
 use super::{
     harness::{DAY, MemoryView, TestPartition},
+    level,
     naive::Naive,
 };
 use crate::{Entry, EntryBatch, apply, read};
@@ -60,7 +61,7 @@ struct Run {
 impl Run {
     fn new() -> Self {
         Self {
-            partition: TestPartition::new(),
+            partition: TestPartition::at(level::FIRST),
             naive: Naive::default(),
             requests: Vec::new(),
             blobs: 0,

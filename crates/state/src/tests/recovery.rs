@@ -7,13 +7,11 @@ use crate::{
 };
 use model::{
     BlobId, ChunkName, ErrorKind, Hash, Node, NodeId, TokenKind, Versioning, VolumeId, WriteId,
-    level,
 };
 
 fn restored_partition() -> TestPartition {
     let (mut partition, container) = TestPartition::with_container(Versioning::Suspended);
     partition.put(&container, "o", 50);
-    partition.apply_ok(Command::RaiseFeatureLevel { level: level::MEMBERS });
     partition.apply_ok(users::init_cluster());
     let node = Node { id: NodeId(9), address: "restored:1".into() };
     partition.apply_ok(Command::BeginRecovery(BeginRecovery {
@@ -120,7 +118,6 @@ fn a_version_is_not_put_back_over_a_deletion_since_the_restore() {
     let (mut partition, container) = TestPartition::with_container(Versioning::Suspended);
     let restored_version = partition.put(&container, "dropped", 50);
     partition.put(&container, "deleted", 50);
-    partition.apply_ok(Command::RaiseFeatureLevel { level: level::HIGHEST });
     let node = Node { id: NodeId(9), address: "restored:1".into() };
     partition.time += 1_000_000;
     partition.apply_ok(Command::BeginRecovery(BeginRecovery {

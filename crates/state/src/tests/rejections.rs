@@ -1,8 +1,8 @@
-//! How rejections are recorded: with the messages of release 0.2 below feature level 12, and as reason codes from then
-//! on.
+//! Rejections are recorded as reason codes. Releases 0.1 and 0.2 recorded their messages.
 
 use super::{
     harness::{TestPartition, container_id, create_container, delete, properties},
+    level,
     objects::container,
 };
 use crate::{
@@ -10,14 +10,14 @@ use crate::{
 };
 use model::{
     Error, ErrorKind, Frozen, JobId, Properties, RequestId, Subject, Versioning, Worker,
-    WorkerChange, level,
+    WorkerChange,
 };
 
 const REQUEST: RequestId = RequestId([1; 16]);
 
 /// A partition at `level` whose container `a/c` has one version.
 fn new_partition(level: u32) -> TestPartition {
-    let (mut partition, c) = TestPartition::with_container(Versioning::Unlimited);
+    let (mut partition, c) = TestPartition::with_container_at(level::FIRST, Versioning::Unlimited);
     partition.apply_ok(Command::RaiseFeatureLevel { level });
     partition.put(&c, "o", 10);
     partition
@@ -75,19 +75,20 @@ fn recorded_bytes(partition: &TestPartition) -> &[u8] {
 }
 
 #[test]
-fn below_level_12_the_record_has_the_bytes_of_release_0_2() {
+fn a_record_of_release_0_2_answers_a_retry() {
     let initial = new_partition(11);
     for (command, expected) in cases(&initial) {
         let mut partition = initial.clone();
+        let record = (partition.time, Err::<CommandResponse, _>(expected.clone()));
+        let bytes = codec::in_format(1, &record).unwrap();
+        partition.memory.0.insert(request::key(&REQUEST).into_bytes(), bytes);
         assert_eq!(reject(&mut partition, command), expected);
-        let record = (partition.time, Err::<CommandResponse, _>(expected));
-        assert_eq!(recorded_bytes(&partition), codec::in_format(1, &record).unwrap());
     }
 }
 
 #[test]
-fn from_level_12_the_record_has_a_code_and_no_message() {
-    let initial = new_partition(level::REASON_CODES);
+fn the_record_has_a_code_and_no_message() {
+    let initial = new_partition(level::HIGHEST);
     for (command, old) in cases(&initial) {
         let mut partition = initial.clone();
         let error = reject(&mut partition, command);
@@ -101,12 +102,12 @@ fn from_level_12_the_record_has_a_code_and_no_message() {
 
 #[test]
 fn a_retry_gets_the_same_error_even_after_an_upgrade() {
-    for first_level in [11, level::REASON_CODES] {
+    for first_level in [level::MEMBERS, level::FLOOR, level::HIGHEST] {
         let initial = new_partition(first_level);
         for (command, _) in cases(&initial) {
             let mut partition = initial.clone();
             let first = reject(&mut partition, command.clone());
-            partition.apply_ok(Command::RaiseFeatureLevel { level: level::REASON_CODES });
+            partition.apply_ok(Command::RaiseFeatureLevel { level: level::HIGHEST });
             assert_eq!(reject(&mut partition, command), first);
             assert_eq!(
                 read::recorded_reply(&partition.memory, &REQUEST).unwrap(),
@@ -131,7 +132,7 @@ fn reason_codes_match_the_format_document() {
 
 #[test]
 fn clients_recognize_a_frozen_container_at_every_level() {
-    for level in [1, level::REASON_CODES] {
+    for level in [1, level::HIGHEST] {
         let (mut partition, c) = (new_partition(level), container_id("a", "c"));
         let freeze = |frozen| Command::SetFrozen(SetFrozen { container: c, frozen, job: None });
         let lease = Frozen::Lease { job: JobId([1; 16]), until: partition.time + 1000 };
@@ -145,7 +146,7 @@ fn clients_recognize_a_frozen_container_at_every_level() {
 
 #[test]
 fn messages_show_nothing_that_only_a_read_would() {
-    let error = new_partition(level::REASON_CODES)
+    let error = new_partition(level::HIGHEST)
         .expect_error(Command::DeleteContainer { container: container() });
     assert!(!error.message.contains('1'), "{error}");
     let object = || "o".parse().unwrap();

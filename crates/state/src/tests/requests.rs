@@ -31,7 +31,6 @@ fn a_retry_gets_the_first_reply() {
 #[test]
 fn an_attempt_that_log_time_has_passed_changes_nothing_and_can_be_repeated() {
     let (mut partition, c) = TestPartition::with_container(Versioning::Unlimited);
-    partition.apply_ok(Command::RaiseFeatureLevel { level: model::level::EXPIRING_ENTRIES });
     let proposed = partition.time;
     partition.time += 2_000;
     partition.put(&c, "o", 10);

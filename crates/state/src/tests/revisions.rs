@@ -2,6 +2,7 @@
 
 use super::{
     harness::{TestPartition, delete, extent},
+    level,
     objects::*,
 };
 use crate::{
@@ -38,7 +39,7 @@ fn counters(partition: &TestPartition) -> [u64; 4] {
 
 /// A partition with two versions that the gateway of release 0.1 wrote.
 fn partition_with_legacy_versions() -> (TestPartition, [Version; 2]) {
-    let (mut partition, _) = TestPartition::with_container(Versioning::Suspended);
+    let (mut partition, _) = TestPartition::with_container_at(level::FIRST, Versioning::Suspended);
     partition.apply_ok(legacy_versions_enabled(true));
     let versions = [1, 2].map(|size| partition.put_commit(partition.build_legacy_version(size)));
     (partition, versions)
@@ -204,7 +205,7 @@ fn a_new_version_is_no_pointer_whatever_its_media_type() {
 
 #[test]
 fn versions_that_the_native_api_kept_are_never_null() {
-    let (mut partition, c) = TestPartition::with_container(Versioning::Keep(2));
+    let (mut partition, c) = TestPartition::with_container_at(level::FIRST, Versioning::Keep(2));
     partition.put(&c, "o", 1);
     partition.upgrade();
     partition.apply_ok(set_versioning(Versioning::Paused));
@@ -214,7 +215,7 @@ fn versions_that_the_native_api_kept_are_never_null() {
 
 #[test]
 fn a_container_is_empty_if_the_protocol_shows_nothing_in_it() {
-    let (empty, _) = TestPartition::with_container(Versioning::Unlimited);
+    let (empty, _) = TestPartition::with_container_at(level::FIRST, Versioning::Unlimited);
     let versioning_off = || set_versioning(Versioning::Suspended).into();
     // Each case has the commands, and whether the container is then empty for S3 and for Swift.
     let table: [(Vec<Command>, [bool; 2]); 7] = [

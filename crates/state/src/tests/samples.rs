@@ -18,9 +18,12 @@ mod workers;
 
 pub(super) use levels::{commands_of_level, partition_at};
 
-use super::harness::{
-    DAY, EC22, START, TestPartition, blob, container_id, create_container, extent, pages,
-    properties,
+use super::{
+    harness::{
+        DAY, EC22, START, TestPartition, blob, container_id, create_container, extent, pages,
+        properties,
+    },
+    level,
 };
 use crate::{
     AnnouncedChunk, ChunkMapSource, Command, CommitExtent, CommitMode, ContainerCounters,
@@ -105,7 +108,7 @@ fn objects() -> Vec<Command> {
     let container = container_id("a", "c");
     let object: model::ObjectName = "o\0é".parse().unwrap();
     let commit = |number, metachunks| {
-        let mut commit = TestPartition::new().build_commit(&container, "o\0é", 5000);
+        let mut commit = TestPartition::at(level::FIRST).build_commit(&container, "o\0é", 5000);
         commit.blob = blob(&container, number);
         let mut extent = extent(commit.blob, 5000, metachunks, START);
         extent.metachunks[0].volumes[1] = None;
@@ -267,7 +270,7 @@ fn remaining_commands() -> Vec<Command> {
         let page = pages(&container, incarnation, &long_extent).remove(0);
         Command::StagePage(Box::new(page))
     };
-    let mut commit = TestPartition::new().build_commit(&container, "o", 5000);
+    let mut commit = TestPartition::at(level::FIRST).build_commit(&container, "o", 5000);
     commit.incarnation = incarnation;
     commit.mode = CommitMode::Append;
     commit.content = Some(ContentId([9; 16]));

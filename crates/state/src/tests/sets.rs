@@ -9,7 +9,7 @@ use crate::{
 };
 use model::{
     Assignment, ClusterId, Holder, Member, Members, MoveSettings, Node, NodeId, PartitionId,
-    Policy, SetChange, SetId, SetLayout, level,
+    Policy, SetChange, SetId, SetLayout,
 };
 
 const PARTITION: PartitionId = PartitionId(1);
@@ -73,7 +73,6 @@ fn founded_by(nodes: u64) -> TestPartition {
         default_policy: policies[0].name.clone(),
         policies,
     }));
-    directory.apply_ok(Command::RaiseFeatureLevel { level: level::SETS });
     directory
 }
 

@@ -3,10 +3,10 @@
 use super::{
     access_keys::{key_ref, new_key},
     harness::{TestPartition, container_id, create_container},
-    users,
+    level, users,
 };
 use crate::{Command, PutAccessKey, PutExpiringKey, SetSuspended, SuspensionTarget, read};
-use model::{ErrorKind, IdentityName, Principal, Role, Sealed, Suspension, Versioning, level};
+use model::{ErrorKind, IdentityName, Principal, Role, Sealed, Suspension, Versioning};
 
 pub(super) fn suspend_user(user: &str, suspended: bool) -> Command {
     let target = SuspensionTarget::User(user.parse().unwrap());
@@ -41,7 +41,6 @@ fn delete_user(user: &str) -> Command {
 fn new_partition() -> TestPartition {
     let mut partition = TestPartition::new();
     partition.apply_ok(users::init_cluster());
-    partition.apply_ok(Command::RaiseFeatureLevel { level: level::SUSPENSIONS });
     for user in ["a:u", "b:u"] {
         partition.apply_ok(users::create(user, Role::Writer));
     }
@@ -145,7 +144,7 @@ fn the_last_deleted_ids_of_each_account_are_kept_from_users() {
 
 #[test]
 fn the_upgrade_indexes_the_containers_of_earlier_releases() {
-    let mut partition = TestPartition::new();
+    let mut partition = TestPartition::at(level::FIRST);
     let oldest = |partition: &TestPartition| {
         let claim = read::oldest_container(&partition.memory, &"photos".parse().unwrap()).unwrap();
         claim.map(|claim| claim.account.to_string())
@@ -166,7 +165,7 @@ fn the_upgrade_indexes_the_containers_of_earlier_releases() {
 
 #[test]
 fn an_account_that_has_lost_its_users_before_the_upgrade_counts_as_deleted() {
-    let mut partition = TestPartition::new();
+    let mut partition = TestPartition::at(level::FIRST);
     partition.apply_ok(users::init_cluster());
     partition.apply_ok(Command::RaiseFeatureLevel { level: level::IAM });
     for user in ["gone:u", "stays:u"] {

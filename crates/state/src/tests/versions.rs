@@ -4,6 +4,7 @@
 
 use super::{
     harness::{TestPartition, container_id, create_container, delete, properties},
+    level,
     objects::{SECOND, make_current, remove},
 };
 use crate::{
@@ -198,7 +199,7 @@ impl Run {
     fn new(kind: Protocols, written_by_swift: bool, legacy_versions: &[(bool, bool)]) -> Self {
         let versioning =
             if legacy_versions.is_empty() { Versioning::Suspended } else { Versioning::Unlimited };
-        let mut partition = TestPartition::new();
+        let mut partition = TestPartition::at(level::FIRST);
         let Command::CreateContainer(mut create) = create_container("a", "c", versioning) else {
             unreachable!()
         };

@@ -1,8 +1,8 @@
 //! The status of volumes, and the records of workers.
 
-use super::{harness::TestPartition, users};
+use super::{harness::TestPartition, level, users};
 use crate::{AdvanceWorker, BeginRecovery, Command, OpenVolume, RegisterVolume, VolumeMark, read};
-use model::{Drive, ErrorKind, Liveness, Passes, Volume, VolumeId, Worker, level, volume_start};
+use model::{Drive, ErrorKind, Liveness, Passes, Volume, VolumeId, Worker, volume_start};
 
 pub(super) fn register_with_starts(starts: &[u64]) -> Command {
     let volume = RegisterVolume {
@@ -27,9 +27,12 @@ pub(super) fn volume(partition: &TestPartition) -> Volume {
 }
 
 fn new_partition() -> TestPartition {
-    let mut partition = TestPartition::new();
+    directory_at(level::HIGHEST)
+}
+
+fn directory_at(level: u32) -> TestPartition {
+    let mut partition = TestPartition::at(level);
     partition.apply_ok(users::init_cluster());
-    partition.apply_ok(Command::RaiseFeatureLevel { level: level::MAINTENANCE });
     partition.apply_ok(register_with_starts(&[1]));
     partition
 }
@@ -56,15 +59,9 @@ fn starts_after(registered: &[bool]) -> Vec<u64> {
     starts.split_off(starts.len().saturating_sub(16))
 }
 
-fn upgraded_partition() -> TestPartition {
-    let mut partition = new_partition();
-    partition.apply_ok(Command::RaiseFeatureLevel { level: level::NEWER_VOLUMES });
-    partition
-}
-
 /// A directory that has forgotten the second start of its volume.
 pub(super) fn after_rollback() -> TestPartition {
-    let mut partition = upgraded_partition();
+    let mut partition = new_partition();
     partition.apply_ok(register_with_starts(&starts_after(&[true, true])));
     partition
 }
@@ -84,11 +81,11 @@ fn only_a_forgotten_registration_shows_that_the_metadata_was_rolled_back() {
         (&[true; 40], true),
     ] {
         let command = register_with_starts(&starts_after(registered));
-        let mut partition = upgraded_partition();
+        let mut partition = new_partition();
         partition.apply_ok(command.clone());
         assert_eq!(!newer_volumes(&partition).is_empty(), is_newer, "{registered:?}");
 
-        let mut older_level = new_partition();
+        let mut older_level = directory_at(level::NEWER_VOLUMES - 1);
         older_level.apply_ok(command);
         assert_eq!(newer_volumes(&older_level), []);
     }
@@ -97,7 +94,7 @@ fn only_a_forgotten_registration_shows_that_the_metadata_was_rolled_back() {
 #[test]
 fn an_unknown_volume_is_newer_than_the_metadata_if_it_was_registered_before() {
     for (was_registered, expected) in [(false, Vec::new()), (true, vec![VolumeId(2)])] {
-        let mut partition = upgraded_partition();
+        let mut partition = new_partition();
         let command = register_with_starts(&starts_after(&[was_registered]));
         let Command::OpenVolume(mut other) = command else { unreachable!() };
         other.volume.identity = "other".into();

@@ -2,10 +2,11 @@
 
 use super::{
     harness::{START, TestPartition},
+    level,
     objects::*,
 };
 use crate::{Command, CommandResponse, Entry, kv::objects::version, read};
-use model::{Authorship, Rules, Version, VersionEdit, Versioning, Which, Writer, level};
+use model::{Authorship, Rules, Version, VersionEdit, Versioning, Which, Writer};
 
 const ANN: &str = "kKEY a:ann";
 const ANNS_SESSION: &str = "kKEY a:assumed-role/r/s";

@@ -14,7 +14,7 @@
 use super::{editor::StateEditor, notes::Topic};
 use model::{
     AccountName, AccountNumber, ClusterMap, ContainerId, ContainerName, IdentityKind, IdentityName,
-    PartitionId, SYSTEM_ACCOUNT, Suspension, level, text::shell_word,
+    PartitionId, SYSTEM_ACCOUNT, Suspension, text::shell_word,
 };
 use state::{Command, Failure, SetSuspended, SuspensionTarget, read, restore};
 use std::collections::{BTreeMap, BTreeSet};
@@ -104,7 +104,7 @@ impl StateEditor {
                     by_home.entry(home_of(map, &dated.state.account)).or_default().push(dated);
                 }
                 for (home, states) in by_home {
-                    let command = Command::apply_container_states(level::HIGHEST, source, states);
+                    let command = Command::TakeOverContainers { source, states };
                     self.apply(home, command)?;
                 }
                 self.apply(source, Command::OutboxDelivered { indexes })?;

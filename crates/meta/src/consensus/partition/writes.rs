@@ -14,7 +14,7 @@ use crate::{
     storage::copies::Urgency,
 };
 use bytes::Bytes;
-use model::{Administrative, ErrorKind, PartitionId, RequestId, level};
+use model::{Administrative, ErrorKind, PartitionId, RequestId};
 use std::sync::atomic::Ordering;
 use tokio::{
     sync::{mpsc::error::SendTimeoutError, oneshot},
@@ -125,17 +125,13 @@ impl Partition {
         let applied_state = &self.inner.replica.applied_state;
         let time = applied_state.time.next(clock);
         let level = applied_state.level();
-        if command.proposal_level() > level
-            && self.inner.admission.awaits_upgrade.load(Ordering::Relaxed)
-        {
+        if command.level() > level && self.inner.admission.awaits_upgrade.load(Ordering::Relaxed) {
             // The automatic upgrade is pending. Clients retry this error, unlike the error for a feature level that an
             // operator has to upgrade.
             return Err(model::Error::unavailable("the cluster is still starting").into());
         }
         let parts = command.assembled_parts();
         let has_inline_data = command.inline_data_bytes() > 0;
-        // From `level::VERSIONS` on, an entry carries the clock, and the state machine judges expiry by itself.
-        let depends_on_expiry = level < level::VERSIONS && command.depends_on_expiry();
         // `time` is log time, which never goes back, and so can be ahead of the clock. The entry also reports a recent
         // jump of the clock, which may be wrong.
         let ahead = time.saturating_sub(clock);
@@ -144,15 +140,7 @@ impl Partition {
         let entry = state::Entry { index: 0, time, ahead, jump, expires, writer, request, command };
         let entry = EncodedEntry(Bytes::from(entry.encode(level)?));
         let (reply_to, receiver) = oneshot::channel();
-        let pending = PendingCommand {
-            entry,
-            time,
-            level,
-            depends_on_expiry,
-            has_inline_data,
-            parts,
-            reply_to,
-        };
+        let pending = PendingCommand { entry, has_inline_data, parts, reply_to };
         submit(&self.inner.proposals, pending, receiver, |kind| self.timeout_error(kind)).await
     }
 }
@@ -240,20 +228,8 @@ mod tests {
     async fn waiting_for_queue_capacity_counts_against_the_deadline() {
         let command = || {
             let (reply_to, receiver) = oneshot::channel();
-            let (entry, depends_on_expiry, has_inline_data) =
-                (EncodedEntry(Bytes::new()), false, true);
-            (
-                PendingCommand {
-                    entry,
-                    time: 0,
-                    level: 0,
-                    depends_on_expiry,
-                    has_inline_data,
-                    parts: 0,
-                    reply_to,
-                },
-                receiver,
-            )
+            let (entry, has_inline_data) = (EncodedEntry(Bytes::new()), true);
+            (PendingCommand { entry, has_inline_data, parts: 0, reply_to }, receiver)
         };
         let (sender, mut lanes) = CommandLanes::new();
         while sender.send(command().0, DEADLINE).await.is_ok() {}

@@ -159,16 +159,8 @@ mod tests {
     /// Queues a command. Its caller waits until the result is dropped.
     async fn send(sender: &LaneSender, bytes: usize, has_inline_data: bool) -> impl Sized + use<> {
         let (reply_to, receiver) = tokio::sync::oneshot::channel();
-        let (entry, depends_on_expiry) = (EncodedEntry(vec![0; bytes].into()), false);
-        let pending = PendingCommand {
-            entry,
-            time: 0,
-            level: 0,
-            depends_on_expiry,
-            has_inline_data,
-            parts: 0,
-            reply_to,
-        };
+        let entry = EncodedEntry(vec![0; bytes].into());
+        let pending = PendingCommand { entry, has_inline_data, parts: 0, reply_to };
         assert!(sender.send(pending, Duration::from_secs(1)).await.is_ok());
         receiver
     }

@@ -446,8 +446,7 @@ impl v1::peer_server::Peer for Services {
         let states = message.states.into_iter().map(state_from).collect::<Result<_, _>>();
         let states = states.map_err(error_status)?;
         let source = PartitionId(message.source);
-        let command =
-            state::Command::apply_container_states(partition.feature_level(), source, states);
+        let command = state::Command::TakeOverContainers { source, states };
         partition.propose(self.node.now(), None, command).await.map_err(error_status)?;
         Ok(Response::new(v1::Empty {}))
     }

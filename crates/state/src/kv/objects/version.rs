@@ -339,11 +339,6 @@ impl VersionRecord {
         self.expiry_under(self.lock).into_iter().chain(until).min()
     }
 
-    /// Whether its entry in that index is due at `now`.
-    pub(crate) fn is_due(&self, now: Date) -> bool {
-        self.due().is_some_and(|second| second.date() <= now)
-    }
-
     /// The date since which the version has had its tags, ACL, metadata and expiry, in microseconds since 1970.
     pub(crate) fn last_edit(&self) -> u64 {
         self.timeline.last_edit(self.modified.as_micros(), self.authorship.as_ref())

@@ -4,6 +4,7 @@
 use crate::{
     Fatal, LogTime, codec,
     kv::{self, IndexEntry, Record, RecordKey, RecordKind, key::KeyParser, malformed_key},
+    replay::Features,
     txn::Txn,
 };
 use kvstore::Read;
@@ -173,12 +174,12 @@ pub(crate) fn push(
     version: Option<Version>,
     now: LogTime,
     stamp: u64,
-    level: u32,
+    features: Features,
 ) -> Result<(), Fatal> {
     let before = pointer(txn, id, name)?;
     let (since, sent) = before.as_ref().map_or((now, None), |before| (before.since, before.sent));
-    let changed = (level >= model::level::HEALING).then_some(now);
-    let mut lowest = version.filter(|_| level >= model::level::CHANGED_VERSIONS);
+    let changed = features.has_change_times().then_some(now);
+    let mut lowest = version.filter(|_| features.has_changed_versions());
     if let Some(before) = &before {
         // `None` sorts first.
         lowest = lowest.min(before.lowest);

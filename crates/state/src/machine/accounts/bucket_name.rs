@@ -12,7 +12,7 @@ use crate::{
     machine::ApplyContext,
     read,
 };
-use model::{Claim, ContainerName, SYSTEM_ACCOUNT, level};
+use model::{Claim, ContainerName, SYSTEM_ACCOUNT};
 use std::time::Duration;
 
 /// How long an account has to create the container for its reservation.
@@ -61,7 +61,7 @@ pub(super) fn update_index(
     old: Option<&ContainerRecord>,
     new: Option<&ContainerRecord>,
 ) -> Result<(), Fatal> {
-    if cx.partition.feature_level < level::BUCKET_NAMES {
+    if !cx.features().has_bucket_names() {
         return Ok(());
     }
     let old = old.filter(|container| holds_name(container));

@@ -12,7 +12,7 @@ use crate::{
     },
     machine::ApplyContext,
 };
-use model::{AccountName, ContainerId, ContainerName, level};
+use model::{AccountName, ContainerId, ContainerName};
 
 /// Queues the state of a container after this entry.
 pub(crate) fn announce(cx: &mut ApplyContext, container: &ContainerRecord) -> Result<(), Fatal> {
@@ -23,7 +23,7 @@ pub(crate) fn announce(cx: &mut ApplyContext, container: &ContainerRecord) -> Re
         live_bytes: container.live_bytes,
         modified: container.modified.as_micros(),
     };
-    let reports_creation_date = cx.partition.feature_level >= level::ACCESS_KEYS;
+    let reports_creation_date = cx.features().has_creation_dates();
     let state = OutboxEntry {
         account: container.account.clone(),
         container: container.name.clone(),

@@ -24,7 +24,7 @@ use std::collections::BTreeMap;
 /// exceeds a quota. It compares the records before and after, so no command can bypass it. The same
 /// comparison updates the index of container names.
 pub(crate) fn update_usage(cx: &mut ApplyContext, command: &Command) -> Result<(), ApplyError> {
-    if !cx.has_quotas() {
+    if !cx.features().has_quotas() {
         return Ok(());
     }
     for key in cx.txn.changed_keys(RecordKind::Container as u8) {

@@ -109,7 +109,7 @@ fn create(
         policy,
         by_user,
         expiry: None,
-        is_created_by_user: is_by_user && cx.partition.feature_level >= level::KEY_EXPIRY,
+        is_created_by_user: is_by_user && cx.features().reserves_key_ids(),
     };
     save(cx, id, &record, StorageLimit::Enforced)
 }
@@ -159,7 +159,7 @@ fn actor(key: &AccessKeyRef) -> KeyActor {
 /// Whether a change of restrictions counts as the user's. Below feature level 12, which `has_quotas` tests, keys do not
 /// record who restricted them, and every change counts as an operator's.
 fn counts_as_user(cx: &ApplyContext, key: &AccessKeyRef) -> bool {
-    actor(key) == KeyActor::User && cx.has_quotas()
+    actor(key) == KeyActor::User && cx.features().has_quotas()
 }
 
 /// Checks the size of a key, counts it for the account, and writes the key.

@@ -62,6 +62,9 @@ pub(crate) fn init(
         next_volume: 1,
     };
     kv::put(&mut cx.txn, cluster::key(), &record)?;
+    if cx.partition.feature_level >= level::BOUND_POLICIES {
+        super::identity::bind_all_apis(cx)?;
+    }
     Ok(CommandResponse::Created { created: true })
 }
 
@@ -151,7 +154,7 @@ pub(crate) fn check_min_parity(cx: &ApplyContext, policy: &PolicyName) -> Result
 /// Remembers a policy's old erasure code if the new one has less parity. Locked objects that are still inline must be
 /// packed in the old code.
 fn record_former_code(cx: &mut ApplyContext, old: Method, new: &Policy) -> Result<(), ApplyError> {
-    if cx.partition.feature_level >= level::KEPT_REDUNDANCY && new.method.parity() < old.parity() {
+    if cx.features().keeps_redundancy() && new.method.parity() < old.parity() {
         let key = goal::former_codes(&new.name).u32(old.parity() as u32);
         let record = goal::FormerCode { method: old, until: cx.log_time() };
         kv::put(&mut cx.txn, key, &record)?;
@@ -165,7 +168,7 @@ fn record_former_defaults(
     old: &PolicyName,
     new: &Policy,
 ) -> Result<(), ApplyError> {
-    if cx.partition.feature_level < level::REENCODING {
+    if !cx.features().has_reencoding() {
         return Ok(());
     }
     let old: cluster::PolicyRecord = kv::required(&cx.txn, &cluster::policy_key(old))?;

@@ -12,7 +12,7 @@ use crate::{
     machine::ApplyContext,
     reason::Reason,
 };
-use model::{AccessKeyId, UserName, level};
+use model::{AccessKeyId, UserName};
 
 /// The number of deleted IDs that are kept for each account.
 const MAX_DELETED_KEYS: usize = 1000;
@@ -24,7 +24,7 @@ pub(super) fn record(
     ids: &[AccessKeyId],
     actor: KeyActor,
 ) -> Result<(), Fatal> {
-    if cx.partition.feature_level < level::KEY_EXPIRY {
+    if !cx.features().reserves_key_ids() {
         return Ok(());
     }
     let is_by_user = actor == KeyActor::User;

@@ -13,7 +13,7 @@ use crate::{
     machine::ApplyContext,
     reason::Reason,
 };
-use model::{AccountName, Identity, level};
+use model::{AccountName, Identity};
 use std::collections::BTreeMap;
 
 /// The most that one account can store.
@@ -86,7 +86,7 @@ fn update(
     removed: u64,
     added: u64,
 ) -> Result<u64, Fatal> {
-    if cx.partition.feature_level < level::IAM_STORAGE_LIMIT {
+    if !cx.features().has_iam_usage() {
         return Ok(0);
     }
     let key = iam::bytes_key(account);

@@ -18,6 +18,7 @@ use crate::{
     machine::ApplyContext,
     read,
     reason::Reason,
+    replay::Features,
 };
 use model::{
     AccessKeyId, Identity, IdentityKind, IdentityName, KeyHash, PoliciesBind, Role, UserName,
@@ -228,18 +229,18 @@ pub(crate) fn set_policies_bind(
     Ok(CommandResponse::Done)
 }
 
-/// Prepares the directory for identities, when it is upgraded from the feature level `from`.
-pub(crate) fn upgrade(cx: &mut ApplyContext, from: u32) -> Result<(), Fatal> {
-    // Bucket policies used to bind S3 alone. A cluster that could not have any yet, such as a new one, cannot rely on
+/// Prepares the directory for identities, when it is upgraded from a level without them.
+pub(crate) fn upgrade(cx: &mut ApplyContext, from: Features) -> Result<(), Fatal> {
+    // Bucket policies used to bind S3 alone. A cluster that could not have any yet cannot rely on
     // that, so its policies bind all APIs.
-    let predates_bucket_policies = from < level::BUCKET_CONFIGS;
+    let predates_bucket_policies = !from.has_bucket_policies();
     if predates_bucket_policies && is_directory(cx)? {
         kv::put(&mut cx.txn, iam::policies_bind_key(), &PoliciesBind::All)?;
     }
     account_number::reserve_all(cx)
 }
 
-/// Replaces the setting by which bucket policies bound S3 alone.
+/// Lets bucket policies bind all APIs. Without this record they bind S3 alone.
 pub(crate) fn bind_all_apis(cx: &mut ApplyContext) -> Result<(), Fatal> {
     if is_directory(cx)? {
         kv::put(&mut cx.txn, iam::policies_bind_key(), &PoliciesBind::All)?;

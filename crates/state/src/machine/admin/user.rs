@@ -36,7 +36,7 @@ fn create(cx: &mut ApplyContext, command: &PutUser) -> Result<(), ApplyError> {
     let role = command.role.ok_or(Reason::IncompleteUser)?;
     let key_hash = command.key.clone().ok_or(Reason::IncompleteUser)?;
     if let Some(account) = name.account()
-        && cx.partition.feature_level >= level::IAM
+        && cx.features().has_identities()
     {
         account_number::reserve(cx, account)?;
     }
@@ -95,11 +95,11 @@ pub(crate) fn delete(
     let record = existing(cx, name)?;
     check_not_last_operator(cx, name, &record)?;
     end_tokens(cx, &record)?;
-    if cx.partition.feature_level >= level::SUSPENSIONS {
+    if cx.features().has_suspensions() {
         cx.txn.delete(suspension::user_key(name).into_bytes());
     }
     cx.txn.delete(user::key(name).into_bytes());
-    if has_index(cx) {
+    if cx.features().has_user_index() {
         cx.txn.delete(user::index_key(name.account(), name.user()).into_bytes());
     }
     access_key::remove_all(cx, name)?;
@@ -107,12 +107,8 @@ pub(crate) fn delete(
     Ok(CommandResponse::Done)
 }
 
-fn has_index(cx: &ApplyContext) -> bool {
-    cx.partition.feature_level >= level::USER_INDEX
-}
-
 fn add_to_index(cx: &mut ApplyContext, name: &UserName) -> Result<(), Fatal> {
-    if has_index(cx) {
+    if cx.features().has_user_index() {
         kv::put(&mut cx.txn, user::index_key(name.account(), name.user()), &IndexEntry)?;
     }
     Ok(())
@@ -133,7 +129,7 @@ pub(crate) fn index_all(cx: &mut ApplyContext) -> Result<(), Fatal> {
 
 /// Whether a user exists whose name differs from `name` at most in case.
 pub(super) fn exists_in_any_case(cx: &ApplyContext, name: &UserName) -> Result<bool, Fatal> {
-    if has_index(cx) {
+    if cx.features().has_user_index() {
         let same_name = user::any_case(name.account(), name.user());
         return has_records(cx, &same_name);
     }

@@ -21,8 +21,7 @@ use crate::{
     reason::Reason,
 };
 use model::{
-    Administrative, Drive, Liveness, Standing, Volume, VolumeId, level,
-    volume_start::registered_between,
+    Administrative, Drive, Liveness, Standing, Volume, VolumeId, volume_start::registered_between,
 };
 
 /// The longest identity, in bytes.
@@ -139,7 +138,7 @@ fn registered_since(earlier: u64, starts: &[u64]) -> u64 {
 /// Records that a volume remembers a registration which the metadata lacks. Does nothing during the recovery after a
 /// restore: newer volumes are expected then, and no garbage is deleted.
 fn mark_newer(cx: &mut ApplyContext, id: VolumeId) -> Result<(), ApplyError> {
-    if cx.partition.feature_level < level::NEWER_VOLUMES {
+    if !cx.features().has_newer_volumes() {
         return Ok(());
     }
     let is_recovering = read::recovery(&cx.txn)?.is_some_and(|last| last.finished.is_none());
@@ -236,7 +235,7 @@ pub(crate) fn backfill_down_since(cx: &mut ApplyContext) -> Result<(), ApplyErro
 /// Updates the `down_since` of an existing volume. If the record then differs from the stored one, writes it and
 /// advances the epoch of the cluster map.
 fn save(cx: &mut ApplyContext, mut record: VolumeRecord) -> Result<CommandResponse, ApplyError> {
-    if cx.has_volume_status() {
+    if cx.features().has_volume_status() {
         record.history.status.down_since = down_since(cx, &record);
     }
     if record != existing(cx, record.id)? {
@@ -254,7 +253,7 @@ fn down_since(cx: &ApplyContext, record: &VolumeRecord) -> Option<u64> {
     let recorded = record.history.status.down_since.map(Date::from_micros);
     // A recorded time in the future comes from a clock that was ahead, and is replaced. The time stays if the present
     // clock is in doubt, because that clock may be the wrong one.
-    let is_clock_trusted = cx.has_dates() && cx.partition.clock.doubt.is_none();
+    let is_clock_trusted = cx.features().has_dates() && cx.partition.clock.doubt.is_none();
     let since = match recorded {
         Some(recorded) if is_clock_trusted && recorded.is_future(cx.date()) => cx.clock(),
         Some(recorded) => recorded,

@@ -18,7 +18,7 @@ use crate::{
     machine::ApplyContext,
     reason::Reason,
 };
-use model::{BlobId, Recovery, level};
+use model::{BlobId, Recovery};
 use std::time::Duration;
 
 /// How long a tombstone is kept. After that, the GC watermark rejects the blob.
@@ -148,7 +148,7 @@ fn is_expired(cx: &ApplyContext, written_at: LogTime) -> bool {
 
 /// The recovery that is in progress after the restore of a metadata backup, if the partition records deletions for it.
 pub(crate) fn recording_recovery(cx: &ApplyContext) -> Result<Option<Recovery>, Fatal> {
-    if cx.partition.feature_level < level::RECOVERY_DELETIONS {
+    if !cx.features().has_recovery_deletions() {
         return Ok(None);
     }
     let recovery: Option<Recovery> = kv::get(&cx.txn, kv::admin::recovery::key().as_bytes())?;

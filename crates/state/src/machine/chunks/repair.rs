@@ -73,7 +73,7 @@ pub(crate) fn queue(
         queued: cx.log_time(),
     };
     // Volumes that are lost together are scanned one by one, but the tolerance must reflect all of them immediately.
-    if cx.has_volume_status() {
+    if cx.features().has_volume_status() {
         record.positions |= on_lost_volumes(cx, locations);
     }
     let mut old_key = None;

@@ -9,7 +9,7 @@ use crate::{
     },
     machine::ApplyContext,
 };
-use model::{PolicyName, level};
+use model::PolicyName;
 
 /// Queues a request, in place of any earlier one.
 pub(crate) fn put(
@@ -40,7 +40,7 @@ pub(crate) fn unify<'a>(
     policy: &PolicyName,
     data_policies: impl IntoIterator<Item = &'a PolicyName>,
 ) -> Result<(), Fatal> {
-    if cx.partition.feature_level < level::REENCODING {
+    if !cx.features().has_reencoding() {
         return Ok(());
     }
     let has_other_policy = data_policies.into_iter().any(|other| other != policy);

@@ -7,7 +7,6 @@ use super::job::{self, SettingKind};
 use crate::{
     CommandResponse, CorrectCounters, CreateContainer, LogTime, PropertyChanges, SetFrozen,
     UpdateContainer,
-    compat::format1,
     error::ApplyError,
     kv::{
         self,
@@ -15,7 +14,7 @@ use crate::{
             configuration::{self, ConfigurationRecord},
             container::{self, ContainerRecord, Format1Ids},
         },
-        properties,
+        format1, properties,
         replication::{replica, source},
     },
     machine::{
@@ -92,7 +91,8 @@ pub(super) fn new_record(
     versioning: Versioning,
 ) -> ContainerRecord {
     // Without this field the record is encoded in format 1, as feature level 1 requires.
-    let format1_ids = if cx.has_revision_links() { Some(Format1Ids::Numbered) } else { None };
+    let format1_ids =
+        if cx.features().has_revision_links() { Some(Format1Ids::Numbered) } else { None };
     ContainerRecord {
         account: account.clone(),
         name: name.clone(),
@@ -144,7 +144,7 @@ pub(crate) fn configurable(
     id: &ContainerId,
 ) -> Result<ContainerRecord, ApplyError> {
     let mut container = container::unfrozen(&cx.txn, id, cx.log_time())?;
-    if cx.has_revision_links() {
+    if cx.features().has_revision_links() {
         format1::upgrade_container(&cx.txn, id, &mut container)?;
     }
     Ok(container)

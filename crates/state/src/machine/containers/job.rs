@@ -240,7 +240,7 @@ fn remove_job(cx: &mut ApplyContext, id: &ContainerId, job: &mut Job) -> Result<
 
 /// Schedules sending the container's state to its webhooks, once for all pending touches.
 pub(crate) fn touch(cx: &mut ApplyContext, id: &ContainerId) -> Result<(), Fatal> {
-    if !cx.has_touch_events() {
+    if !cx.features().has_touch_events() {
         return Ok(());
     }
     let Some(mut record) = job::read(&cx.txn, id, JobKind::Notifications)? else { return Ok(()) };
@@ -251,7 +251,7 @@ pub(crate) fn touch(cx: &mut ApplyContext, id: &ContainerId) -> Result<(), Fatal
 
 /// Whether a touch of the container waits to be sent, or is being sent.
 fn is_touched(cx: &ApplyContext, job: &Job) -> bool {
-    cx.has_touch_events()
+    cx.features().has_touch_events()
         && job.kind == JobKind::Notifications
         && (job.cursor == TOUCHED || job.cursor == SENDING)
 }
@@ -428,7 +428,7 @@ pub(crate) fn settings_changed(
     id: &ContainerId,
     kind: SettingKind,
 ) -> Result<(), Fatal> {
-    if cx.partition.feature_level < level::SITES {
+    if !cx.features().has_sites() {
         return Ok(());
     }
     let Some(record) = source::read(&cx.txn, id)? else { return Ok(()) };

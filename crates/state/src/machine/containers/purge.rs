@@ -279,7 +279,7 @@ fn visit_revision(
     record: &VersionRecord,
     mut kept: u32,
 ) -> Result<Position, Fatal> {
-    if cx.has_revision_links() && record.pointer().is_some() {
+    if cx.features().has_revision_links() && record.pointer().is_some() {
         // A release 0.1 pointer is not a version, and the version that it references stays current without it.
         batch.push(&object, version, record);
     } else if !record.is_marker() {
@@ -302,7 +302,7 @@ fn is_current(
     object: &ObjectName,
     version: Version,
 ) -> Result<bool, Fatal> {
-    if !cx.has_revision_links() {
+    if !cx.features().has_revision_links() {
         return Ok(false);
     }
     let Some((_, newest)) = version::latest(&cx.txn, id, object)? else { return Ok(false) };

@@ -8,11 +8,11 @@ use super::{container, empty};
 use crate::{
     CommandResponse, CreateSnapshot, Date, DiscardSnapshot, DropImported, ImportBody, ImportExtras,
     ImportObject, LogTime, MAX_REMOVED, PublishSnapshot, UnixSeconds,
-    compat::format1::pointed_version,
     error::ApplyError,
     kv::{
         self,
         containers::container::{self as containers, ContainerRecord, SnapshotOrigin},
+        format1::pointed_version,
         objects::version::{self, CurrentLink, VersionBody, VersionRecord},
         properties,
     },
@@ -134,7 +134,7 @@ fn reserve_number(cx: &mut ApplyContext, version: Version) -> Result<(), Reason>
     // A version's number is a log time.
     let numbered_at = LogTime::from_micros(version.0);
     // With `has_dates` (feature level 13), log time is separate from the date, and the source's may be years ahead.
-    let limit = if cx.has_dates() {
+    let limit = if cx.features().has_dates() {
         cx.log_time() + MAX_LOG_TIME_LEAD
     } else {
         cx.log_time().max(LogTime::from_micros(cx.partition.last_version)) + MAX_VERSION_LEAD
@@ -144,7 +144,7 @@ fn reserve_number(cx: &mut ApplyContext, version: Version) -> Result<(), Reason>
     }
     // A number that is far ahead raises only the later numbers of its own object (see `next_version`), not those of the
     // partition.
-    let is_far_ahead = cx.has_dates() && numbered_at > cx.log_time() + MAX_VERSION_LEAD;
+    let is_far_ahead = cx.features().has_dates() && numbered_at > cx.log_time() + MAX_VERSION_LEAD;
     if !is_far_ahead {
         cx.partition.last_version = cx.partition.last_version.max(version.0);
     }

@@ -10,12 +10,12 @@ use super::{
 use crate::{
     AbortUpload, CommandResponse, CompleteUpload, CreateUpload, PartId, StoreExtras, StoreObject,
     StorePart, StoredVersion, VersionPayload,
-    compat::format1,
     error::ApplyError,
     kv::{
         self,
         chunks::owner::{self, BlobOwner, NO_VERSION},
         containers::container::{self as containers, ContainerRecord},
+        format1,
         multipart::{
             layout::{self, UploadLayout, UploadStage},
             part::{self, PartRecord},
@@ -36,7 +36,7 @@ use crate::{
     },
     reason::Reason,
 };
-use model::{Authorship, BlobId, ContainerId, Description, JobId, MAX_PARTS, UploadId, level};
+use model::{Authorship, BlobId, ContainerId, Description, JobId, MAX_PARTS, UploadId};
 
 /// The length of the longest ETag that S3 gives a multipart object.
 const ETAG_BYTES: usize = 32 + "-10000".len();
@@ -126,7 +126,7 @@ fn upload_container(
 
 /// Whether a job that writes to this container is a replication session, and not a snapshot.
 fn is_written_by_session(cx: &ApplyContext, id: &ContainerId) -> Result<bool, ApplyError> {
-    if cx.partition.feature_level < level::REPLICATION {
+    if !cx.features().has_replicas() {
         return Ok(false);
     }
     let Some(container) = containers::read(&cx.txn, id)? else { return Ok(false) };

@@ -105,7 +105,7 @@ pub(crate) fn commit(
     // Release 0.1 made an older version current by writing a pointer, an empty version that references it. A gateway
     // may have sent one just before the upgrade. Stored now, it would hide the version that it references.
     let is_pointer = pointed_version(command.size, &command.mime_type).is_some();
-    if cx.has_revision_links() && command.mode == CommitMode::Version && is_pointer {
+    if cx.features().has_revision_links() && command.mode == CommitMode::Version && is_pointer {
         return Err(Reason::GatewayTooOld.into());
     }
     let StoredVersion { version, content, size, tolerance, dropped, .. } =
@@ -308,7 +308,7 @@ fn remove_replaced(
         }
         Versioning::Suspended | Versioning::Paused => revisions.replaced(cx)?,
         // Overwrites are forbidden, so this finds only what no read returns, such as an expired version.
-        Versioning::Disabled if cx.has_revision_links() => revisions.replaced(cx)?,
+        Versioning::Disabled if cx.features().has_revision_links() => revisions.replaced(cx)?,
         Versioning::Disabled | Versioning::Unlimited | Versioning::Keep(_) => None,
     };
     if let Some(replaced) = replaced {

@@ -166,13 +166,12 @@ fn matches_etag(cx: &ApplyContext, record: &VersionRecord, expected: &str) -> bo
     if stored_etag.is_some_and(is_expected) {
         return true;
     }
-    cx.partition.feature_level >= level::SUBSTITUTE_ETAGS
-        && record.substitute_etag().is_some_and(is_expected)
+    cx.features().has_substitute_etags() && record.substitute_etag().is_some_and(is_expected)
 }
 
 /// Whether an object with this latest revision is absent at `now`, in microseconds since 1970. A delete marker or an
 /// expired version counts as absent.
-pub(crate) fn is_absent(latest: Option<&StoredRevision>, now: Date) -> bool {
+fn is_absent(latest: Option<&StoredRevision>, now: Date) -> bool {
     latest.is_none_or(|(_, record)| record.is_marker() || record.is_expired(now))
 }
 

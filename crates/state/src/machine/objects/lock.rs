@@ -21,7 +21,7 @@ use crate::{
 };
 use model::{
     BlobId, ContainerId, ContainerLock, Lock, LockMode, Method, ObjectName, PolicyName, Retention,
-    Rules, Version, level, sites::is_site_user,
+    Rules, Version, sites::is_site_user,
 };
 use std::collections::BTreeSet;
 
@@ -104,7 +104,7 @@ pub(crate) fn permit_conversion(
     policy: &PolicyName,
     weakens: bool,
 ) -> Result<(), Reason> {
-    let is_enforced = cx.partition.feature_level >= level::KEPT_REDUNDANCY;
+    let is_enforced = cx.features().keeps_redundancy();
     if is_enforced && weakens && cx.is_locked(record) {
         let object = name.clone();
         return Err(Reason::WeakensLockedVersion { object, version, policy: policy.clone() });
@@ -227,7 +227,7 @@ fn set_container_lock(
     let mut container = container::configurable(cx, id)?;
     if container.lock != Some(lock) {
         // A replica that a site's user writes belongs to a mirrored account, and only the source may change its lock.
-        if cx.partition.feature_level >= level::ONE_WRITER
+        if cx.features().has_one_writer()
             && replica::read(&cx.txn, id)?.is_some_and(|replica| is_site_user(&replica.user))
         {
             return Err(Reason::AccountIsCopy { account: container.account }.into());

@@ -129,7 +129,7 @@ fn touch(
     revisions::metadata_changed(cx, &mut record);
     let kind = if record.is_multipart() { EventKind::Completed } else { EventKind::Stored };
     revisions.change(cx, (version, record), None)?;
-    if cx.has_touch_events() {
+    if cx.features().has_touch_events() {
         event::record_write(cx, revisions, kind, version, None)?;
     }
     Ok(())

@@ -50,9 +50,7 @@ use crate::{
     micros,
 };
 use counters::LiveVersion;
-use model::{
-    BlobId, ContainerId, Description, ObjectName, PolicyName, Revision, Rules, Version, level,
-};
+use model::{BlobId, ContainerId, Description, ObjectName, PolicyName, Revision, Rules, Version};
 
 /// The distance between version numbers, in microseconds of log time.
 const VERSION_STEP: u64 = 10;
@@ -102,14 +100,14 @@ pub(crate) fn data_changed(cx: &ApplyContext, record: &mut VersionRecord) {
 /// Records that readers of a version get other bytes from now on.
 pub(crate) fn served_data_changed(cx: &ApplyContext, record: &mut VersionRecord) {
     record.modified = cx.date();
-    if cx.partition.feature_level >= level::DATA_TIMES {
+    if cx.features().has_data_times() {
         record.data_modified = Some(record.modified);
     }
 }
 
 /// Records a change that leaves a version's data as it is, so that a rewind can still restore the data.
 pub(crate) fn metadata_changed(cx: &ApplyContext, record: &mut VersionRecord) {
-    if cx.partition.feature_level >= level::DATA_TIMES && record.data_modified.is_none() {
+    if cx.features().has_data_times() && record.data_modified.is_none() {
         record.data_modified = Some(record.modified);
     }
     record.modified = cx.date();
@@ -240,7 +238,7 @@ impl<'a> ObjectRevisions<'a> {
         let last_of_partition = cx.partition.last_version;
         let is_far_ahead = last_of_object > last_of_partition
             && LogTime::from_micros(last_of_object) > cx.log_time() + MAX_VERSION_LEAD;
-        if cx.has_dates() && is_far_ahead {
+        if cx.features().has_dates() && is_far_ahead {
             // The object came from a partition whose log time is far ahead. Its numbers keep that lead, and so rise
             // with time even if the newest revision is removed.
             let elapsed = match &self.newest {
@@ -267,7 +265,7 @@ impl<'a> ObjectRevisions<'a> {
         description: Description,
     ) -> Result<(), Fatal> {
         record.authorship = self.new_authorship(cx);
-        if cx.has_revision_links() {
+        if cx.features().has_revision_links() {
             // The null revision so far gets its number as id if the new revision becomes the null revision. By Swift's
             // rules, it does so as soon as any newer revision is added.
             let mut older_null = self.links().null_revision;
@@ -321,8 +319,7 @@ impl<'a> ObjectRevisions<'a> {
             let index_entry = ContentIndexEntry { object: object.clone(), version };
             kv::put(&mut cx.txn, content::key(container, &record.content), &index_entry)?;
             // Below the feature level of small objects, `NONE` is a blob id like any other.
-            let has_blob =
-                record.blob != BlobId::NONE || cx.partition.feature_level < level::SMALL_OBJECTS;
+            let has_blob = record.blob != BlobId::NONE || !cx.features().has_small_objects();
             if has_blob {
                 kv::put(&mut cx.txn, owner::key(&record.blob), &self.object.at(version).owner())?;
             }
@@ -340,7 +337,7 @@ impl<'a> ObjectRevisions<'a> {
         description: Option<Description>,
     ) -> Result<(), Fatal> {
         let (version, mut record) = revision;
-        if cx.has_revision_links() {
+        if cx.features().has_revision_links() {
             // The links select the encoding. Without them, the record would be written in the old format 1, and lose
             // the fields that were added since.
             record.links.get_or_insert_default();

@@ -47,8 +47,9 @@ pub(super) fn record_range(
     range: &ComparedRange,
 ) -> Result<(), Fatal> {
     let now = cx.log_time();
+    let features = cx.features();
     for name in &range.differing {
-        queue::push(&mut cx.txn, (id, name), None, now, cx.index, cx.partition.feature_level)?;
+        queue::push(&mut cx.txn, (id, name), None, now, cx.index, features)?;
         // The name is queued only now, but the target may lack much older changes.
         record.unproven = now;
     }

@@ -30,7 +30,7 @@ use crate::{
     },
     reason::Reason,
 };
-use model::{Hash, Method, Rules, level};
+use model::{Hash, Method, Rules};
 use std::slice;
 
 /// Replaces the data of a version without parts, or of one part of a version.
@@ -226,7 +226,7 @@ fn permit_new_code(
     weakens: bool,
 ) -> Result<(), Reason> {
     let at = &command.at;
-    let weakens = weakens && cx.partition.feature_level < level::ONE_WRITER;
+    let weakens = weakens && !cx.features().has_one_writer();
     lock::permit_conversion(cx, &at.object, at.version, record, &command.extent.policy, weakens)
 }
 

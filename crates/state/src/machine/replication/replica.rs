@@ -32,7 +32,7 @@ use crate::{
 };
 use model::{
     Checkpoints, ContainerId, ContainerLock, Frozen, JobId, PauseReason, Peer, ReplicaAction,
-    ReplicationMode, UserName, Versioning, level,
+    ReplicationMode, UserName, Versioning,
     sites::{Contents, Promotion, is_site_user},
 };
 
@@ -93,7 +93,7 @@ pub(crate) fn set(
 fn follows_account(cx: &ApplyContext, id: &ContainerId) -> Result<bool, ApplyError> {
     let is_of_account =
         replica::read(&cx.txn, id)?.is_some_and(|record| is_site_user(&record.user));
-    Ok(is_of_account && cx.partition.feature_level >= level::ONE_WRITER)
+    Ok(is_of_account && cx.features().has_one_writer())
 }
 
 /// Handles a replica that has object lock although its source has none, for example after a drill. Object lock stays
@@ -304,7 +304,7 @@ pub(crate) fn promote(
         })?;
     }
     cx.txn.delete(replica::key(id).into_bytes());
-    if cx.partition.feature_level >= level::SITES {
+    if cx.features().has_sites() {
         let source = record.source.map(|peer| peer.container);
         sites::update_bucket(&mut cx.txn, id, |site| {
             site.promotion = Some(Promotion { source, accepted: record.accepted, is_drill });

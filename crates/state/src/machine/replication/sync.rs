@@ -110,7 +110,7 @@ fn set_timeline(
 pub(super) fn last_change(cx: &ApplyContext, container: &ContainerRecord) -> Date {
     let now = cx.latest_date(container);
     let is_too_far_ahead = container.modified > now + snapshot::MAX_VERSION_LEAD;
-    if is_too_far_ahead && cx.has_dates() { now } else { container.modified.max(now) }
+    if is_too_far_ahead && cx.features().has_dates() { now } else { container.modified.max(now) }
 }
 
 /// The latest time that the command carries, but at least `now` and at most a day later.
@@ -188,7 +188,7 @@ fn check_not_in_future(cx: &ApplyContext, attributes: &VersionAttributes) -> Res
     let mut latest = created.max(modified);
     // A version's number is a log time of the source. Below feature level 13, dates are log times too, so the number is
     // checked like a date. From that level on, log time may be ahead of the dates.
-    if !cx.has_dates() {
+    if !cx.features().has_dates() {
         latest = latest.max(version.0);
     }
     // The limit follows log time. If it followed the highest version number, each write could add another day.

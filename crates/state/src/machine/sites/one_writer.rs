@@ -20,7 +20,7 @@ use crate::{
     reason::Reason,
 };
 use model::{
-    AccessKeyId, AccountName, IdentityKind, IdentityName, UserName, level,
+    AccessKeyId, AccountName, IdentityKind, IdentityName, UserName,
     sites::{MirrorRole, SharedItem, SharedMark, SharedName, restriction::is_restricted_copy},
 };
 
@@ -38,7 +38,7 @@ pub(crate) fn execute(
     command: &Command,
     run: Run,
 ) -> Result<CommandResponse, ApplyError> {
-    if cx.partition.feature_level < level::ONE_WRITER {
+    if !cx.features().has_one_writer() {
         return run(cx, command);
     }
     check_suspension_stays(cx, command)?;

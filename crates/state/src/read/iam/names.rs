@@ -6,12 +6,11 @@ use crate::{
     kv::{
         self,
         admin::{iam, user},
-        partition::PartitionRecord,
     },
     read::MAX_PAGE_ENTRIES,
 };
 use kvstore::Read;
-use model::{Error, IdentityKind, IdentityName, level};
+use model::{IdentityKind, IdentityName};
 
 /// Maximum number of records that a page reads to filter by path. The page may be short, or even empty.
 const MAX_FILTERED: usize = 1000;
@@ -27,10 +26,6 @@ pub fn identity_names(
     path_prefix: &str,
     limit: u32,
 ) -> Result<NamePage, Failure> {
-    if PartitionRecord::read(view)?.feature_level < level::USER_INDEX {
-        let message = "listing names by page needs feature level 13: run `cairn cluster upgrade`";
-        return Err(Error::invalid(message).into());
-    }
     // A user need not have the record of an identity, so users have an index of their own.
     let is_user = first.kind == IdentityKind::User;
     let account = first.account.as_ref();

@@ -5,12 +5,13 @@ use crate::{
     ImportBody, SyncObject, SyncedVersion, read,
     tests::{
         harness::{TestPartition, blob, extent},
+        level,
         objects::{SECOND, container},
         replication::sync,
     },
 };
 use model::{
-    CurrentVersion, DetailsQuery, JobId, ObjectEntry, ObjectName, Timeline, VersionDetails, level,
+    CurrentVersion, DetailsQuery, JobId, ObjectEntry, ObjectName, Timeline, VersionDetails,
 };
 use proptest::prelude::*;
 
@@ -77,7 +78,7 @@ fn send(
 
 fn mirror(legacy_seeds: &[u64], seeds: &[u64]) {
     let (mut run, mut target) =
-        (Run::upgraded(legacy_seeds, level::REPLICATION), TestPartition::replica());
+        (Run::upgraded(legacy_seeds, level::FLOOR), TestPartition::replica());
     run.partition.start_job();
     for existing in revisions(&run.partition, &[], 0, false) {
         send(&run.partition, &mut target, &existing.entry.name, &mut Dice(0));

@@ -1,6 +1,7 @@
 //! An object of the naive model: a list of revisions and the choice of the current one. It has no
 //! links, formats, counters or index.
 
+use crate::tests::level;
 use model::{
     BlobId, Condition, Description, ErrorKind, Lock, LockMode, Precondition, Rules, Version, Which,
 };
@@ -148,7 +149,7 @@ impl Object {
     /// The revisions in the order that decides which are "the newest", the oldest first.
     pub(super) fn by_recency(&self, level: u32) -> Vec<Revision> {
         let mut revisions = self.revisions.clone();
-        if level >= model::level::TIMELINES {
+        if level >= level::TIMELINES {
             revisions.sort_by_key(|it| {
                 self.were_current.iter().position(|version| *version == it.version)
             });
@@ -231,7 +232,7 @@ impl Object {
                 (_, None) => false,
                 (Condition::Version(version), Some(revision)) => revision.version == *version,
                 (Condition::Covered, Some(revision)) => {
-                    let may_be_newest = level >= model::level::TIMELINES;
+                    let may_be_newest = level >= level::TIMELINES;
                     !is_current(revision.version)
                         && (may_be_newest || self.newest() != Some(revision.version))
                 }

@@ -5,7 +5,7 @@ use crate::{
     Command,
     kv::RecordKind,
     read,
-    tests::{harness::TestPartition, users},
+    tests::{harness::TestPartition, level, users},
 };
 use model::{
     ErrorKind::{AlreadyExists, Exhausted},
@@ -16,7 +16,7 @@ use model::{
 };
 
 fn at_level_12() -> TestPartition {
-    let mut partition = TestPartition::new();
+    let mut partition = TestPartition::at(level::FIRST);
     partition.apply_ok(users::init_cluster());
     partition.apply_ok(Command::RaiseFeatureLevel { level: 12 });
     partition

@@ -1,8 +1,8 @@
 //! Redundancy goals and former default policies.
 
 use super::*;
-use crate::tests::{classes::register_volume, samples::partition_at};
-use model::{SmallObjects, level};
+use crate::tests::{classes::register_volume, level, samples::partition_at};
+use model::SmallObjects;
 
 #[test]
 fn replaced_names_stay_aliases_through_later_goals() {

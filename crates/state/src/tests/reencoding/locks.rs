@@ -1,11 +1,13 @@
 //! No conversion lowers the redundancy of a locked version, and the default policy keeps the minimum parity.
 
 use super::*;
-use crate::{Conversion, LockObject, RatedConversion, StorePack, tests::users};
-use model::level;
+use crate::{
+    Conversion, LockObject, RatedConversion, StorePack,
+    tests::{level, users},
+};
 
 fn lockable(level: u32) -> TestPartition {
-    let (mut partition, _) = TestPartition::with_container(Versioning::Unlimited);
+    let (mut partition, _) = TestPartition::with_container_at(level::FIRST, Versioning::Unlimited);
     partition.apply_ok(Command::RaiseFeatureLevel { level });
     partition.apply_ok(lock_container(None));
     partition
@@ -38,7 +40,7 @@ fn a_lock_that_follows_the_request_stops_the_swap() {
 
 #[test]
 fn the_proposers_rating_replaces_the_parity() {
-    let mut partition = lockable(level::KEPT_REDUNDANCY);
+    let mut partition = lockable(level::HIGHEST);
     partition.store(Rules::S3, 50);
     partition.apply_ok(hold(true));
     let step = partition.build_step(0, 0);
@@ -50,7 +52,7 @@ fn the_proposers_rating_replaces_the_parity() {
 
 #[test]
 fn a_locked_small_object_stays_while_its_neighbours_move() {
-    let mut partition = lockable(level::KEPT_REDUNDANCY);
+    let mut partition = lockable(level::HIGHEST);
     for name in ["o", "p"] {
         partition.apply_ok(partition.build_small_store(name, 5));
     }
@@ -77,7 +79,7 @@ fn a_locked_small_object_stays_while_its_neighbours_move() {
 
 #[test]
 fn the_default_policy_and_all_goals_keep_the_minimum_parity() {
-    let mut partition = lockable(level::KEPT_REDUNDANCY);
+    let mut partition = lockable(level::HIGHEST);
     partition.apply_ok(users::init_cluster());
     let define = |name, make_default| Command::SetPolicy {
         policy: Policy::new(name, EC31).unwrap(),

@@ -5,6 +5,7 @@ use crate::{
     kv::objects::version,
     tests::{
         harness::{TestPartition, blob, extent},
+        level,
         objects::*,
     },
 };
@@ -123,10 +124,10 @@ fn an_append_drops_the_mirror_hash_and_a_late_command_does_not_restore_it() {
 
 #[test]
 fn a_version_that_release_0_1_has_appended_to_gets_a_mirror_hash() {
-    let (mut partition, _) = TestPartition::with_container(Versioning::Unlimited);
+    let (mut partition, _) = TestPartition::with_container_at(level::FIRST, Versioning::Unlimited);
     partition.append(60);
     partition.append(40);
-    partition.apply_ok(Command::RaiseFeatureLevel { level: model::level::HIGHEST });
+    partition.apply_ok(Command::RaiseFeatureLevel { level: level::HIGHEST });
     let before = partition.head_object(Which::Current).entry;
     partition.apply_ok(partition.build_mirror_hash(HASH));
     partition.apply_ok(partition.build_heal(before.version, 100, HASH));

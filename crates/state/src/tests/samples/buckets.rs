@@ -9,10 +9,11 @@ use crate::{
         buckets::{claim, put_configuration, release},
         harness::{START, TestPartition},
         jobs::{end_pass, hold_lease, record_step},
+        level,
         objects::*,
     },
 };
-use model::{Cause, Claim, DocumentKind, JobKind, PartitionId, Rules, Sealed, Via, Which, level};
+use model::{Cause, Claim, DocumentKind, JobKind, PartitionId, Rules, Sealed, Via, Which};
 
 pub(super) fn access_key_commands() -> Vec<Command> {
     let counters =

@@ -4,11 +4,12 @@ use crate::{
     Command, VersionKey,
     tests::{
         harness::TestPartition,
+        level,
         objects::{container, object},
         replication::{TAKE, start, step},
     },
 };
-use model::{DataCheck, Hash, level};
+use model::{DataCheck, Hash};
 
 /// Leases a replication job.
 pub(super) fn prepare(partition: &mut TestPartition) {

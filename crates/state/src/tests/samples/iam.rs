@@ -5,10 +5,10 @@ use crate::{
     tests::{
         encrypted::{encrypt, protection},
         identities::{create_user, new, put},
-        uploads,
+        level, uploads,
     },
 };
-use model::{IdentityKind::*, KmsKey, PoliciesBind, Sealed, level};
+use model::{IdentityKind::*, KmsKey, PoliciesBind, Sealed};
 
 pub(super) fn commands() -> Vec<Command> {
     let mut user = new(User, "a:v");

@@ -5,6 +5,7 @@ use crate::{
     LockContainer, LockObject, RemoveObject, StoreObject,
     tests::{
         harness::{START, TestPartition, blob, container_id, create_container, extent, properties},
+        level,
         objects::*,
         users,
     },
@@ -12,7 +13,7 @@ use crate::{
 use model::{
     Checksum, ChecksumAlgorithm, Condition, ContainerLock, ContentId, DefaultRetention,
     Description, DescriptionChanges, Header, JobId, Lock, LockMode, Notes, Period, Precondition,
-    Retention, Rules, Version, VersionId, Versioning, Which, level,
+    Retention, Rules, Version, VersionId, Versioning, Which,
 };
 
 /// The number of the format 1 version that `partition_at` writes first.
@@ -20,7 +21,7 @@ pub(super) const LEGACY_VERSION: Version = Version(START + 10);
 
 /// The partition that the samples of a feature level are applied to.
 pub(in crate::tests) fn partition_at(level: u32) -> TestPartition {
-    let (mut partition, _) = TestPartition::with_container(Versioning::Unlimited);
+    let (mut partition, _) = TestPartition::with_container_at(level::FIRST, Versioning::Unlimited);
     assert_eq!(partition.put_commit(partition.build_legacy_version(1)), LEGACY_VERSION);
     partition.apply_ok(partition.build_legacy_pointer(LEGACY_VERSION, Some(NOW + 50)));
     partition.apply_ok(Command::RaiseFeatureLevel { level });

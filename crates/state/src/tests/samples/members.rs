@@ -1,9 +1,10 @@
 //! The commands of feature level 11.
 
 use crate::{
-    BeginRecovery, Command, SetMembers, SetWorker, read, tests::recovery::adoptions_after_moves,
+    BeginRecovery, Command, SetMembers, SetWorker, read,
+    tests::{level, recovery::adoptions_after_moves},
 };
-use model::{Hash, Node, NodeId, RecoveryPass, TokenKind, VolumeId, Worker, WorkerChange, level};
+use model::{Hash, Node, NodeId, RecoveryPass, TokenKind, VolumeId, Worker, WorkerChange};
 
 pub(super) fn commands() -> Vec<Command> {
     let partition = super::partition_at(level::MEMBERS);

@@ -1,7 +1,7 @@
 //! The commands of feature level 12 for quotas and access keys.
 
-use crate::{Command, PutAccessKey, WithinQuota};
-use model::{Quota, Rules, Sealed, Usage, level};
+use crate::{Command, PutAccessKey, WithinQuota, tests::level};
+use model::{Quota, Rules, Sealed, Usage};
 
 pub(super) fn commands() -> Vec<Command> {
     let command = super::partition_at(level::QUOTAS).build_store(Rules::S3, 5).into();

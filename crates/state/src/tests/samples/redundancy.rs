@@ -2,9 +2,9 @@
 
 use crate::{
     Command, Conversion, RatedConversion,
-    tests::{harness::TestPartition, reencoding::finish},
+    tests::{harness::TestPartition, level, reencoding::finish},
 };
-use model::{BlobId, Method, Policy, level};
+use model::{BlobId, Method, Policy};
 
 /// Leaves a former code.
 pub(super) fn prepare(partition: &mut TestPartition) {

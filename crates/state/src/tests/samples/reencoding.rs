@@ -2,9 +2,12 @@
 
 use crate::{
     Command, ReplaceExtent, SetWorker, StorePack,
-    tests::reencoding::{finish, name, request},
+    tests::{
+        level,
+        reencoding::{finish, name, request},
+    },
 };
-use model::{Worker, WorkerChange, level};
+use model::{Worker, WorkerChange};
 
 pub(super) fn commands() -> Vec<Command> {
     let partition = super::partition_at(level::REENCODING);

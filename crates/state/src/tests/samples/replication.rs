@@ -2,11 +2,11 @@
 
 use crate::{
     Command, SyncObject,
-    tests::{objects::object, replication::*},
+    tests::{level, objects::object, replication::*},
 };
 use model::{
     Change, ComparedRange, CurrentVersion, PauseReason, ReplicaAction, ReplicationAction,
-    ReplicationStep, Version, VersionPosition, level,
+    ReplicationStep, Version, VersionPosition,
 };
 
 pub(super) fn commands() -> Vec<Command> {

@@ -4,13 +4,13 @@ use crate::{
     Command, SetBucketSite, SetSite, Share, read,
     tests::{
         harness::{TestPartition, container_id, create_container},
+        level,
         objects::container,
         users,
     },
 };
 use model::{
     AccountName, ContainerId, DocumentKind, IdentityKind, ReplicationMode, Sealed, Versioning,
-    level,
     sites::{
         AccountMirror, BucketChange, MirrorRole, Remote, Revocation, SharedName,
         restriction::Restriction,

@@ -2,9 +2,9 @@
 
 use crate::{
     Command, PackCursor, RecordScan, ScanStep,
-    tests::{harness::TestPartition, uploads::create_snapshot},
+    tests::{harness::TestPartition, level, uploads::create_snapshot},
 };
-use model::{VolumeId, level};
+use model::VolumeId;
 
 fn record(step: ScanStep) -> Command {
     Command::RecordScan(RecordScan { volume: VolumeId(2), step })

@@ -4,11 +4,11 @@ use crate::{
     AdvanceWorker, Command, SetWorker, VolumeMark,
     tests::{
         harness::TestPartition,
-        users,
+        level, users,
         volume_status::{mark_down, register_with_starts, volume},
     },
 };
-use model::{BlobId, PassCounts, Passes, Stage, VolumeId, Worker, WorkerChange, WorkerPass, level};
+use model::{BlobId, PassCounts, Passes, Stage, VolumeId, Worker, WorkerChange, WorkerPass};
 
 /// A directory with a volume that is down.
 pub(super) fn prepare(partition: &mut TestPartition) {

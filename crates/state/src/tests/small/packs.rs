@@ -1,8 +1,8 @@
 //! The limits and the utilization of packs.
 
 use super::*;
-use crate::{Entry, Fatal, LogTime, MAX_MOVES, MAX_PACK_METACHUNKS, kv::RecordKind};
-use model::{Method, Version, VolumeId, level};
+use crate::{Entry, Fatal, LogTime, MAX_MOVES, MAX_PACK_METACHUNKS, kv::RecordKind, tests::level};
+use model::{Method, Version, VolumeId};
 
 #[test]
 fn an_invalid_move_is_rejected() {

@@ -46,7 +46,7 @@ impl ObjectRevisions<'_> {
     pub(crate) fn live(&self, cx: &ApplyContext) -> Result<Option<StoredRevision>, Fatal> {
         let Some((version, record)) = self.current(cx)? else { return Ok(None) };
         // `has_revision_links` serves only as the test for feature level 2.
-        let is_expired = cx.has_revision_links() && record.is_expired(cx.clock());
+        let is_expired = cx.features().has_revision_links() && record.is_expired(cx.clock());
         if record.is_marker() || is_expired {
             return Ok(None);
         }
@@ -111,7 +111,7 @@ impl ObjectRevisions<'_> {
             Which::Number(version) => self.find(cx, version)?,
         };
         // Below feature level 2, every revision is visible.
-        if !cx.has_revision_links() {
+        if !cx.features().has_revision_links() {
             return Ok(revision);
         }
         Ok(revision.filter(|(_, record)| record.is_visible(Some(self.rules))))

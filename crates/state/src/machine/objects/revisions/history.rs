@@ -8,7 +8,7 @@ use crate::{
     Date, Fatal,
     kv::objects::version::{self, VersionRecord},
 };
-use model::{TurnKind, Version, level};
+use model::{TurnKind, Version};
 use std::ops::Range;
 
 impl ObjectRevisions<'_> {
@@ -20,7 +20,7 @@ impl ObjectRevisions<'_> {
         record: &VersionRecord,
     ) -> Result<(), Fatal> {
         // A hidden container is an unfinished snapshot, which no client has seen.
-        if cx.partition.feature_level < level::LOST_HISTORY || self.container.is_hidden() {
+        if !cx.features().has_lost_history() || self.container.is_hidden() {
             return Ok(());
         }
         let now = cx.date();

@@ -68,7 +68,7 @@ impl ObjectRevisions<'_> {
         self.queued = Some(version);
         let ObjectAddress { container, name } = self.object;
         let now = cx.log_time();
-        let level = cx.partition.feature_level;
-        queue::push(&mut cx.txn, (container, name), Some(version), now, cx.index, level)
+        let features = cx.features();
+        queue::push(&mut cx.txn, (container, name), Some(version), now, cx.index, features)
     }
 }

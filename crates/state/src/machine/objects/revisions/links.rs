@@ -11,7 +11,7 @@ use crate::{
     kv::objects::version::{self, CurrentLink, RevisionLinks, StoredRevision, VersionRecord},
     reason::Reason,
 };
-use model::{CurrentVersion, Description, Version, level, sites::SET_ASIDE};
+use model::{CurrentVersion, Description, Version, sites::SET_ASIDE};
 
 /// The most revisions that a removal visits in search of one that is not set aside.
 const MAX_SET_ASIDE: usize = 1000;
@@ -224,7 +224,7 @@ impl ObjectRevisions<'_> {
         removed: Version,
     ) -> Result<Option<CurrentLink>, Fatal> {
         // No version can be set aside without object lock, or below this feature level.
-        if self.container.lock.is_none() || cx.partition.feature_level < level::ONE_WRITER {
+        if self.container.lock.is_none() || !cx.features().has_one_writer() {
             return Ok(None);
         }
         let mut has_skipped = false;

@@ -7,9 +7,11 @@
 use super::{ApplyContext, ObjectRevisions};
 use crate::{
     Fatal,
-    compat::format1,
     error::ApplyError,
-    kv::objects::version::{CurrentLink, RevisionLinks},
+    kv::{
+        format1,
+        objects::version::{CurrentLink, RevisionLinks},
+    },
 };
 use model::Version;
 
@@ -56,7 +58,7 @@ impl ObjectRevisions<'_> {
 
     /// The hidden target of a snapshot is not upgraded, because it must have the same revisions as its source.
     fn may_upgrade(&self, cx: &ApplyContext) -> bool {
-        cx.has_revision_links() && !self.container.is_hidden()
+        cx.features().has_revision_links() && !self.container.is_hidden()
     }
 
     /// Replaces the newest revision, a pointer to `current`, with a link in the revision below it.

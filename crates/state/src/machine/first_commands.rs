@@ -1,5 +1,5 @@
-//! Commands of release 0.1 that newer commands replace: `DeleteObject` (now `RemoveObject`), `Flush` (now
-//! `FlushUnlocked`) and `ImportVersion` (now `ImportObject`). Old logs contain them, and old clients send them.
+//! Commands that have more general successors: `DeleteObject` (`RemoveObject`), `Flush` (`FlushUnlocked`) and
+//! `ImportVersion` (`ImportObject`). Only old logs contain `ImportVersion`.
 
 use crate::{
     CommandResponse, DeleteObject, Flush, ImportVersion,
