@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The interval after a failed report, as with metadata nodes of an older release.
+/// The interval after a failed report.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The interval between the reports of the remotes.

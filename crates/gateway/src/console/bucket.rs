@@ -206,11 +206,9 @@ impl<'a> UserBucket<'a> {
         map
     }
 
-    /// Whether changes of objects need the gateway's rights: to move versions to and from an archive, or to encrypt in
-    /// a cluster that was not upgraded.
+    /// Whether changes of objects need the gateway's rights, to move versions to and from an archive.
     pub fn needs_gateway(&self) -> bool {
         VersionArchive::of(self).is_some()
-            || (self.settings.encrypts_by_default() && !self.request.has_iam_level())
     }
 
     /// Authorizes an upload, and returns the access with which to write.

@@ -16,7 +16,7 @@ use crate::{
 use audit::{Event, Outcome};
 use client::{AccountName, Client, ContainerName, ErrorKind, ObjectName, admin::Cluster};
 use http::{HeaderMap, Uri};
-use model::{Action, ClusterFeatures, DEFAULT_ACCOUNT, Right};
+use model::{Action, DEFAULT_ACCOUNT, Right};
 use s3::{
     access::{AccessRequest, ConditionContext, ServiceRequest, decide_not_denied},
     settings::{BucketSettings, PublicAccess, S3BucketConfig},
@@ -133,7 +133,6 @@ pub struct UserRequest {
     pub user: ConsoleUser,
     /// Access to the cluster with the user's rights.
     pub access: ClusterAccess,
-    features: ClusterFeatures,
 }
 
 impl Deref for UserRequest {
@@ -146,24 +145,8 @@ impl Deref for UserRequest {
 impl UserRequest {
     /// Mints the token with which the request calls the cluster.
     pub fn new(request: ConsoleRequest, body: RequestPayload, user: ConsoleUser) -> Self {
-        let features = request.gateway_cluster().cached_features();
-        let ConditionContext {
-            protocol,
-            mut source,
-            mut hides_source,
-            secure,
-            mut tls_version,
-            now,
-            ..
-        } = request.gateway.condition_context();
-        if features.level < model::level::CONDITION_KEYS {
-            tls_version = None;
-        }
-        if hides_source && features.level < model::level::HIDDEN_ADDRESSES {
-            // The token cannot say that the address is a proxy's, which often has more rights than the client's.
-            source = Some(std::net::Ipv4Addr::UNSPECIFIED.into());
-            hides_source = false;
-        }
+        let ConditionContext { protocol, source, hides_source, secure, tls_version, now, .. } =
+            request.gateway.condition_context();
         let ConsoleUser { role, revision, .. } = user;
         let claims = Claims {
             user: user.name.clone(),
@@ -173,25 +156,16 @@ impl UserRequest {
             access_key: None,
         };
         let (tokens, session) = (&request.settings.keys.tokens, user.session.clone());
-        let token = match features.level >= model::level::IAM || session.is_some() {
-            true => tokens.mint_delegated(
-                &claims,
-                &Delegation { protocol, source, hides_source, secure, tls_version, session },
-            ),
-            false => tokens.mint(&claims),
-        };
+        let delegation =
+            Delegation { protocol, source, hides_source, secure, tls_version, session };
+        let token = tokens.mint_delegated(&claims, &delegation);
         let access = ClusterAccess::of_token(&request.gateway, role, &tokens.endorse(&token));
-        Self { request, body, user, access, features }
+        Self { request, body, user, access }
     }
 
     /// What the conditions of policies can test.
     pub fn context(&self) -> ConditionContext<'_> {
         self.gateway.condition_context()
-    }
-
-    /// Whether the cluster has the feature level of IAM.
-    pub fn has_iam_level(&self) -> bool {
-        self.features.level >= model::level::IAM
     }
 
     /// A client with the user's rights.

@@ -72,7 +72,7 @@ pub async fn authenticate(request: &ConsoleRequest) -> Result<SessionState> {
 async fn look_up(request: &ConsoleRequest, cookie: &Cookie) -> Result<SessionState> {
     let Cookie { claims, session, login } = cookie;
     let gateway = &request.gateway;
-    gateway.check_s3_level().await?;
+    gateway.check_level().await?;
     // Not cached, so that a logout holds at every gateway at once.
     if gateway.records_logouts().await? && request.gateway_client().is_logged_out(login).await? {
         return Ok(SessionState::Anonymous);

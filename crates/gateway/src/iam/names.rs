@@ -1,6 +1,4 @@
 //! Pages of the names of an account's identities.
-//!
-//! Below the feature level of the index of users, each page is cut from the list of all names.
 
 use crate::{
     iam::access::{IamAccess, store_error},
@@ -68,19 +66,10 @@ impl IamAccess<'_> {
         limit: usize,
     ) -> Result<Names<String>> {
         let iam = self.client.iam();
-        if self.gateway.has_user_index().await {
-            let page = iam.names_from(&self.name(kind, first), path_prefix, limit as u32).await;
-            let NamePage { names, next, .. } = page.map_err(store_error)?;
-            let names = names.into_iter().map(|name| name.name).collect();
-            return Ok(Names { names, next: next.map(|next| next.name) });
-        }
-        let mut all = iam.names(Some(self.account), kind).await.map_err(store_error)?;
-        all.retain(|(name, path)| {
-            path.starts_with(path_prefix) && name_order(name) >= name_order(first)
-        });
-        let mut names: Vec<_> = all.into_iter().map(|(name, _)| name).collect();
-        names.sort_by_cached_key(|name| name_order(name));
-        Ok(Names { names, next: None }.truncated(limit))
+        let page = iam.names_from(&self.name(kind, first), path_prefix, limit as u32).await;
+        let NamePage { names, next, .. } = page.map_err(store_error)?;
+        let names = names.into_iter().map(|name| name.name).collect();
+        Ok(Names { names, next: next.map(|next| next.name) })
     }
 
     /// The members of a group or the holders of a policy, by kind and name, from a kind and name on.
@@ -91,13 +80,8 @@ impl IamAccess<'_> {
         limit: usize,
     ) -> Result<Names<IdentityName>> {
         let iam = self.client.iam();
-        if self.gateway.has_user_index().await {
-            let page = iam.holders_from(&target.name, &self.name(kind, first), limit as u32).await;
-            let NamePage { names, next, .. } = page.map_err(store_error)?;
-            return Ok(Names { names, next });
-        }
-        let mut names = iam.holders(&target.name).await.map_err(store_error)?;
-        names.retain(|holder| (holder.kind as u8, holder.name.as_str()) >= (kind as u8, first));
-        Ok(Names { names, next: None }.truncated(limit))
+        let page = iam.holders_from(&target.name, &self.name(kind, first), limit as u32).await;
+        let NamePage { names, next, .. } = page.map_err(store_error)?;
+        Ok(Names { names, next })
     }
 }

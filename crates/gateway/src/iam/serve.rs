@@ -145,7 +145,7 @@ async fn admit(
     form: &[u8],
 ) -> Result<()> {
     let gateway = call.gateway;
-    gateway.check_iam_level().await?;
+    gateway.check_level().await?;
     let signature = signature::read_form(head, form, service.name(), gateway.env.now_seconds())?;
     if signature.is_none() && call.action != Action::StsAssumeRoleWithWebIdentity {
         return Err(Code::MissingAuthenticationToken

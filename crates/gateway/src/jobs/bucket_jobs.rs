@@ -72,7 +72,7 @@ impl JobSource for BucketJobs {
     const SLOTS: u32 = 32;
 
     async fn due(&mut self, jobs_wait: &Arc<AtomicBool>) -> Vec<DueJob> {
-        if self.gateway.check_s3_level().await.is_err() {
+        if self.gateway.check_level().await.is_err() {
             return Vec::new();
         }
         let jobs = self.list(jobs_wait.load(Ordering::Relaxed)).await.unwrap_or_else(|error| {

@@ -1,9 +1,6 @@
 //! A container as an S3 bucket: reserving its global name, and changing its configuration.
 
-use crate::objects::{
-    archive::VersionArchive, cluster_access::ClusterAccess, error::Error,
-    shared::level::query_level,
-};
+use crate::objects::{archive::VersionArchive, cluster_access::ClusterAccess, error::Error};
 use client::{AccountName, Container, ContainerName, admin::SYSTEM_ACCOUNT, types::DocumentKind};
 use model::{ClusterMap, Goals, IdentityKind, IdentityName};
 use s3::{
@@ -71,9 +68,7 @@ impl ClusterAccess {
             }
         };
         let gateway = &self.gateway;
-        if let Some(number) = account.as_ref().and_then(|account| account.as_str().parse().ok())
-            && gateway.check_iam_level().await.is_ok()
-        {
+        if let Some(number) = account.as_ref().and_then(|account| account.as_str().parse().ok()) {
             account = gateway.client.iam().account_of(number).await?.or(account);
         }
         let Some((kind, name)) = identity else {
@@ -132,13 +127,6 @@ impl ClusterAccess {
                         proxy, and remove the condition.";
                     return Err(Code::MalformedPolicy.because(message).into());
                 }
-                if policy.needs_iam_level()
-                    && query_level(self.client()).await.map_err(Error::from)? < model::level::IAM
-                {
-                    let message = "The policy uses principals, actions or condition keys that need feature level 12. \
-                     Run `cairn cluster upgrade` first.";
-                    return Err(Code::MalformedPolicy.because(message).into());
-                }
                 if let Some(principal) = self.unknown_principal(policy).await? {
                     return Err(principal.not_found_error().into());
                 }
@@ -148,11 +136,9 @@ impl ClusterAccess {
                     check_no_archive(container)?;
                 }
                 if rules.has_transitions() {
-                    let level = query_level(self.client()).await.map_err(Error::from)?;
                     let classes =
                         self.gateway.storage_classes_uncached().await.map_err(Error::from)?;
-                    rules
-                        .check_transitions(&Vec::from_iter(classes.available().cloned()), level)?;
+                    rules.check_transitions(&Vec::from_iter(classes.available().cloned()))?;
                 }
             }
             S3BucketConfig::Encryption(encryption) => {

@@ -5,7 +5,7 @@
 
 use crate::{
     env::GatewayEnv,
-    objects::{error::Error, gateway::Gateway, kms::KeyUse, shared::level::NotReadyError},
+    objects::{error::Error, gateway::Gateway, kms::KeyUse},
 };
 use client::{
     Container, KeyId, ObjectName, WrappingKey,
@@ -28,6 +28,11 @@ impl CustomerKey {
         // The input has a fixed length and the output is truncated, so no HMAC is needed.
         let hash = Sha256::digest([ETAG_CONTEXT, &self.0, &md5].concat());
         std::array::from_fn(|index| hash[index])
+    }
+
+    /// The key for a new object.
+    pub fn for_new_object(self) -> ObjectKey {
+        ObjectKey { wrapping: WrappingKey::new(KeyId::Customer, self.0), customer: Some(self) }
     }
 
     /// Unseals a data key; `None` if it is sealed under another key.
@@ -77,12 +82,6 @@ pub fn can_link(source: Option<&Encryption>, key: Option<&ObjectKey>) -> bool {
 }
 
 impl Gateway {
-    /// The key for a new object with SSE-C.
-    pub(crate) async fn sse_c_key(&self, key: CustomerKey) -> Result<ObjectKey, Error> {
-        let id = self.id_for_level(KeyId::Customer, KeyHolder::Customer).await?;
-        Ok(ObjectKey { wrapping: WrappingKey::new(id, key.0), customer: Some(key) })
-    }
-
     /// The key for a new object: the named KMS key, or else that of SSE-S3.
     pub(crate) async fn managed_key(
         &self,
@@ -93,7 +92,6 @@ impl Gateway {
             return Ok(Box::pin(self.newest_kms_version(name, key_use)).await?.into());
         }
         let id = KeyId::Account(AccountNumber::of(key_use.account).get());
-        let id = self.id_for_level(id, KeyHolder::Cluster).await?;
         Ok(WrappingKey::new(id, *self.master_key().await?.reveal()).into())
     }
 
@@ -141,15 +139,6 @@ impl Gateway {
             id => WrappingKey::new(id, *self.master_key().await?.reveal()),
         };
         Ok(OpenKey { data: wrapping.open(sealed).ok_or(Error::WrongMasterKey)?, customer: None })
-    }
-
-    /// `id`, or the unauthenticated format while the cluster's feature level has no other.
-    async fn id_for_level(&self, id: KeyId, holder: KeyHolder) -> Result<KeyId, Error> {
-        match self.check_iam_level().await {
-            Ok(()) => Ok(id),
-            Err(NotReadyError::NotUpgraded(_)) => Ok(KeyId::Legacy(holder)),
-            Err(error) => Err(Error::KeyUnavailable(error.to_string())),
-        }
     }
 }
 

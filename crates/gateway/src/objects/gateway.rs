@@ -8,7 +8,7 @@ use crate::{
         caches::{LookupCaches, Md5Cache},
         caller_limits::UsageMeters,
         key_uses::KeyUses,
-        level::{self, FeatureLevelCheck, NotReadyError},
+        level::{FeatureLevelCheck, NotReadyError},
         oidc::OidcProvider,
         rate_limiter::WriteRateLimiter,
         request_scope::RequestScope,
@@ -73,11 +73,7 @@ pub struct GatewayState {
     /// The requests since the last report.
     pub(crate) activity: Arc<Recorder>,
     pub(crate) watchdog: Watchdog,
-    iam_level: FeatureLevelCheck,
-    swift_level: FeatureLevelCheck,
-    s3_level: FeatureLevelCheck,
-    quota_level: FeatureLevelCheck,
-    user_index_level: FeatureLevelCheck,
+    level: FeatureLevelCheck,
 }
 
 impl Gateway {
@@ -99,11 +95,7 @@ impl Gateway {
             meters: UsageMeters::default(),
             activity: Arc::default(),
             watchdog: Watchdog::default(),
-            iam_level: FeatureLevelCheck::new(model::level::IAM),
-            swift_level: FeatureLevelCheck::new(level::SWIFT),
-            s3_level: FeatureLevelCheck::new(level::S3),
-            quota_level: FeatureLevelCheck::new(level::QUOTAS),
-            user_index_level: FeatureLevelCheck::new(model::level::USER_INDEX),
+            level: FeatureLevelCheck::default(),
         };
         let client = client.of_gateway();
         Self {
@@ -121,7 +113,7 @@ impl Gateway {
     /// # Errors
     /// The reason, for the operator.
     pub fn ready(&self) -> Result<(), NotReadyError> {
-        self.swift_level.last_result()
+        self.level.last_result()
     }
 
     /// Fails if this gateway cannot serve, while another one can.
@@ -134,7 +126,7 @@ impl Gateway {
 
     /// Waits until the gateway is [ready](Self::ready). Without this call, the first request checks the feature level.
     pub async fn wait_for_level(&self) {
-        self.swift_level.wait(&self.client).await;
+        self.level.wait(&self.client).await;
     }
 
     /// Renews the tokens of the Vaults, and reports their state to the cluster under the gateway's `name`. Runs until
@@ -167,29 +159,9 @@ impl Gateway {
         }
     }
 
-    /// Checks that the cluster's feature level suffices for Swift.
-    pub(crate) async fn check_swift_level(&self) -> Result<(), NotReadyError> {
-        self.swift_level.check(&self.client).await
-    }
-
-    /// Checks that the cluster's feature level suffices for S3.
-    pub(crate) async fn check_s3_level(&self) -> Result<(), NotReadyError> {
-        self.s3_level.check(&self.client).await
-    }
-
-    /// Checks that the cluster's feature level suffices for identities, sessions and authenticated encryption.
-    pub(crate) async fn check_iam_level(&self) -> Result<(), NotReadyError> {
-        self.iam_level.check(&self.client).await
-    }
-
-    /// Whether the cluster is at the feature level at which it enforces all quotas itself.
-    pub(crate) async fn cluster_enforces_quotas(&self) -> bool {
-        self.quota_level.check(&self.client).await.is_ok()
-    }
-
-    /// Whether the cluster is at the feature level at which it lists the names of identities by page.
-    pub(crate) async fn has_user_index(&self) -> bool {
-        self.user_index_level.check(&self.client).await.is_ok()
+    /// Checks that the cluster is at the feature level that the gateway needs.
+    pub(crate) async fn check_level(&self) -> Result<(), NotReadyError> {
+        self.level.check(&self.client).await
     }
 
     /// A clone for one request. The metadata nodes and chunk servers log its transaction ID too.

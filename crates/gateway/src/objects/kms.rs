@@ -59,8 +59,6 @@ impl Gateway {
         if let Some(key) = cache.get(&cache_key) {
             return Ok(key);
         }
-        let too_old = |error| self.key_unavailable(format!("cannot use KMS keys: {error}"));
-        self.check_iam_level().await.map_err(too_old)?;
         let start = cache.begin();
         let found = self.client.iam().kms_key(account, &KmsKeyRef::Name(name.to_owned())).await?;
         let key = Arc::new(found.ok_or_else(|| {

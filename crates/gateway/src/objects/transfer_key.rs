@@ -112,7 +112,6 @@ impl Gateway {
     }
 
     /// The wrapping key for a replica's new version: its default KMS key if one is wanted and set, else that of SSE-S3.
-    /// The format is never the legacy one, whatever feature level the gateway has cached.
     pub(crate) async fn replica_key(
         &self,
         container: &Container,

@@ -1,9 +1,8 @@
 //! Storing objects, with the quotas, the archive and the encryption of their container. `multipart` does the same for
-//! multipart uploads; both use `data_stream` and `quota`.
+//! multipart uploads; both use `data_stream`. The metadata nodes enforce the quotas.
 
 pub mod data_stream;
 pub mod multipart;
-pub mod quota;
 
 use crate::objects::{
     address::{FullObjectName, VersionAddress},
@@ -89,7 +88,6 @@ pub async fn write(
     (source, length): (Source, Option<u64>),
     verify: VerifyFn,
 ) -> Result<Stored, Error> {
-    let remaining_quota = quota::check(access, address.account, container, length).await?;
     let policy = draft.policy.as_ref().or(container.policy.as_ref());
     access.gateway.reserve_transfer(address.account, policy, length).await?;
     let overwrite = ArchivingOverwrite::begin(access, container, address).await?;
@@ -102,7 +100,7 @@ pub async fn write(
         .md5(true)
         .description(draft.description)
         .lock(draft.lock)
-        .at_end(data_stream::at_end(customer_key, verify, remaining_quota));
+        .at_end(data_stream::at_end(customer_key, verify));
     if !draft.protection.is_empty() {
         put = put.protection(draft.protection);
     }
@@ -149,7 +147,6 @@ pub async fn link(
     (source_name, entry): (&FullObjectName, &ObjectEntry),
     draft: VersionDraft,
 ) -> Result<Option<Linked>, Error> {
-    quota::check(access, address.account, container, Some(entry.size)).await?;
     let overwrite = ArchivingOverwrite::begin(access, container, address).await?;
     let mut link = access
         .within_quotas()

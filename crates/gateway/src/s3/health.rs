@@ -37,7 +37,7 @@ pub async fn check(gateway: &Gateway, probe: HealthProbe) -> Result<()> {
     }
     let Some(map) = gateway.probe().await else {
         if probe == HealthProbe::Ready && gateway.may_leader_be_busy() {
-            return Ok(gateway.check_s3_level().await?);
+            return Ok(gateway.check_level().await?);
         }
         return failure("No metadata node is responding");
     };
@@ -46,7 +46,7 @@ pub async fn check(gateway: &Gateway, probe: HealthProbe) -> Result<()> {
     {
         return failure(reason);
     }
-    Ok(gateway.check_s3_level().await?)
+    Ok(gateway.check_level().await?)
 }
 
 /// Why requests fail, perhaps at every gateway.

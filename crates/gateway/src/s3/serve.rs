@@ -156,7 +156,7 @@ async fn route_and_authenticate(
     request: Request<RequestBody>,
     state: &mut RequestState,
 ) -> Result<S3Call> {
-    gateway.check_s3_level().await?;
+    gateway.check_level().await?;
     let (mut parts, body) = request.into_parts();
     let query = Query::parse(parts.uri.query().unwrap_or_default())?;
     let host = headers::text(&parts.headers, "host").ok().flatten().unwrap_or_default();

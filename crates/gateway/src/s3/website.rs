@@ -64,7 +64,7 @@ pub async fn handle(
 
 /// The bucket is the host's subdomain of a website domain, or else the whole host name.
 async fn bucket_of(gateway: &Gateway, request: &Parts) -> Result<S3Bucket> {
-    gateway.check_s3_level().await?;
+    gateway.check_level().await?;
     let host = headers::text(&request.headers, "host").ok().flatten().unwrap_or_default();
     let name = bucket_of_host(host, &gateway.config.s3.website_domains)
         .unwrap_or_else(|| without_port(host).to_ascii_lowercase());

@@ -3,13 +3,8 @@
 use crate::{
     http::{condition, headers},
     objects::{
-        address::VersionAddress,
-        attributes::entry,
-        cluster_access::ClusterAccess,
-        delete,
-        large::symlink::SwiftSymlink,
-        reader::ResolveOptions,
-        write::{ObjectUpload, quota},
+        address::VersionAddress, attributes::entry, cluster_access::ClusterAccess, delete,
+        large::symlink::SwiftSymlink, reader::ResolveOptions, write::ObjectUpload,
     },
     swift::{
         access::action::SwiftAction,
@@ -153,8 +148,7 @@ async fn put_version(call: &mut SwiftCall, access: &ClusterAccess, which: Which)
             "A PUT with version-id cannot also create a manifest or a symlink",
         ));
     }
-    let container = call.container_for_write().await?;
-    quota::check(access, call.account(), &container, Some(0)).await?;
+    call.container_for_write().await?;
     let has_body = call.header("content-length").is_some_and(|length| length != "0");
     if has_body || !call.body.is_empty().await? {
         return Err(SwiftError::bad_request("PUT version-id requests require a zero byte body"));

@@ -2,13 +2,18 @@
 
 use crate::{
     http::headers,
-    objects::write::quota::{
-        ACCOUNT_OBJECT_LIMIT_PROPERTY, BYTE_LIMIT_PROPERTY, CONTAINER_OBJECT_LIMIT_PROPERTY,
-    },
     swift::{call::SwiftCall, error::SwiftError, metadata::SwiftMetadataChanges},
 };
 use client::Properties;
 use http::{HeaderMap, HeaderName, StatusCode};
+use model::Quota;
+
+/// The property with the byte limit of a container or an account.
+pub const BYTE_LIMIT_PROPERTY: &str = Quota::CONTAINER_PROPERTIES[0];
+/// The property with the object limit of a container.
+pub const CONTAINER_OBJECT_LIMIT_PROPERTY: &str = Quota::CONTAINER_PROPERTIES[1];
+/// The property with the object limit of an account.
+const ACCOUNT_OBJECT_LIMIT_PROPERTY: &str = Quota::ACCOUNT_PROPERTIES[1];
 
 /// Each account quota's header and property. The older `X-Account-Meta-Quota-Bytes` uses the same property as the byte
 /// quota.

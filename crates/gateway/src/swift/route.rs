@@ -40,7 +40,7 @@ async fn dispatch(
     parts: &http::request::Parts,
     payload: &mut Option<RequestPayload>,
 ) -> SwiftResult {
-    gateway.check_swift_level().await?;
+    gateway.check_level().await?;
     // The host can contain a container name that is not ASCII.
     let host = parts.headers.get(header::HOST);
     let host = host.and_then(|host| std::str::from_utf8(host.as_bytes()).ok());

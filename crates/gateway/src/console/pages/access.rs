@@ -130,8 +130,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     let mut access = AccessPage {
         keys,
         links: share::links::render(request, &request.user.name).await?,
-        has_iam: request.has_iam_level()
-            && (request.may(Right::Cluster) || request.user.caller.has_policies()),
+        has_iam: request.may(Right::Cluster) || request.user.caller.has_policies(),
         users: None,
         next: None,
         roles: roles(),

@@ -23,7 +23,8 @@ use crate::{
         reply::{self, HandlerResult},
         request::UserRequest,
     },
-    objects::{bucket::check_no_archive, write::quota},
+    objects::bucket::check_no_archive,
+    swift::quota,
 };
 use askama::Template;
 use client::{Container, PolicyName, Versioning};

@@ -56,7 +56,7 @@ struct RoleChoicePage<'a> {
 pub async fn begin(request: &ConsoleRequest) -> HandlerResult {
     let redirect = async {
         let (provider, client) = find_provider(request, request.text("provider"))?;
-        request.gateway.check_iam_level().await?;
+        request.gateway.check_level().await?;
         let env = &request.gateway.env;
         let [state, nonce, verifier] = [(); 3].map(|()| BASE64.encode(env.random_bytes::<32>()));
         let scopes = client.scopes.as_ref().map_or("profile email".to_owned(), |all| all.join(" "));

@@ -14,7 +14,7 @@ use crate::{
         attributes::properties,
         error::Error,
         kms::KeyUse,
-        write::{self, ObjectUpload, data_stream, multipart, quota},
+        write::{self, ObjectUpload, data_stream, multipart},
         write_context::ChangeContext,
     },
 };
@@ -56,7 +56,6 @@ pub async fn begin(request: &UserRequest) -> HandlerResult {
         return Err(rejection.into());
     }
     if size <= PART_BYTES {
-        Box::pin(quota::check(&request.access, &container.account, &container, Some(size))).await?;
         return json_reply(&json!({ "name": name }));
     }
     let file = format!("{size}-{}-{}", request.required::<i64>("modified")?, request.user.name);

@@ -5,7 +5,7 @@
 
 use super::VersionArchive;
 use crate::objects::{address::VersionAddress, cluster_access::ClusterAccess, error::Error};
-use model::{Action, IdentityKind, IdentityName, Protocol, level};
+use model::{Action, IdentityKind, IdentityName, Protocol};
 use s3::access::{AccessRequest, ConditionContext, S3Caller, find_deny};
 
 impl VersionArchive {
@@ -60,10 +60,6 @@ async fn check_copy_for_all_users(
     to: VersionAddress<'_>,
 ) -> Result<(), Error> {
     let client = &access.gateway.client;
-    // Below this level, users cannot be listed as identities.
-    if client.cluster().cached_features().level < level::IAM {
-        return Ok(());
-    }
     for account in [Some(from.account), None] {
         for (name, _) in client.iam().names(account, IdentityKind::User).await? {
             let name = IdentityName::new(account.cloned(), IdentityKind::User, &name);

@@ -1,7 +1,7 @@
 //! The access keys whose use the gateway has yet to report.
 
 use client::Client;
-use model::{AccessKey, AccessKeyId, ErrorCondition, MAX_REPORTED_KEYS};
+use model::{AccessKey, AccessKeyId, MAX_REPORTED_KEYS};
 use parking_lot::Mutex;
 use std::{collections::BTreeSet, time::Duration};
 
@@ -37,10 +37,7 @@ impl KeyUses {
     pub async fn flush(&self, client: &Client) {
         let ids: Vec<AccessKeyId> = self.0.lock().iter().cloned().collect();
         for batch in ids.chunks(MAX_REPORTED_KEYS) {
-            // Uses that older nodes reject are dropped: after an upgrade, they would get the wrong date.
-            if let Err(error) = client.access_keys().report_uses(batch).await
-                && error.condition() != Some(ErrorCondition::NeedsLevel)
-            {
+            if let Err(error) = client.access_keys().report_uses(batch).await {
                 tracing::debug!(%error, "reporting the use of access keys failed");
                 return;
             }

@@ -1,19 +1,11 @@
-//! A gateway serves requests only once the cluster's feature level supports the commands that it sends.
+//! A gateway serves requests only once the cluster has reached the lowest feature level of this release.
 
 use boxed::boxed;
 use client::{Client, Error, admin::PartitionId};
+use model::level::FLOOR;
 use parking_lot::Mutex;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
-
-/// The feature level that Swift needs: from it on, the metadata nodes implement versioning.
-pub const SWIFT: u32 = model::level::VERSIONS;
-
-/// The feature level that S3 needs: it adds access keys, multipart uploads, bucket configurations and jobs.
-pub const S3: u32 = model::level::EVENTS;
-
-/// The feature level from which the metadata nodes enforce the quotas set in properties.
-pub const QUOTAS: u32 = model::level::QUOTAS;
 
 /// The minimum interval between level queries, regardless of the request rate.
 const QUERY_INTERVAL: Duration = Duration::from_millis(250);
@@ -27,32 +19,28 @@ pub enum NotReadyError {
     /// No metadata node has reported the cluster's feature level.
     #[error("no metadata node is responding")]
     Unreachable,
-    /// The cluster was not upgraded to this feature level.
+    /// The cluster is below [`FLOOR`].
     #[error(
-        "this gateway needs a cluster at level {0}: run `cairn cluster upgrade` once all \
-         metadata nodes have this release"
+        "this gateway needs a cluster at feature level {FLOOR}: run `cairn cluster upgrade` with \
+         release 0.5 on all metadata nodes, or stop them all and start them with this release"
     )]
-    NotUpgraded(u32),
+    NotUpgraded,
 }
 
-/// Tracks whether the cluster's feature level suffices. The level never decreases.
+/// Tracks whether the cluster has reached [`FLOOR`]. The level never decreases.
 pub struct FeatureLevelCheck {
-    needed: u32,
     last_result: Mutex<Result<(), NotReadyError>>,
     /// When the cluster was last queried. The lock is held during the query.
     last_query: tokio::sync::Mutex<Option<Instant>>,
 }
 
-impl FeatureLevelCheck {
-    /// Creates a check for a protocol that needs this feature level.
-    pub fn new(needed: u32) -> Self {
-        Self {
-            needed,
-            last_result: Mutex::new(Err(NotReadyError::Unreachable)),
-            last_query: None.into(),
-        }
+impl Default for FeatureLevelCheck {
+    fn default() -> Self {
+        Self { last_result: Mutex::new(Err(NotReadyError::Unreachable)), last_query: None.into() }
     }
+}
 
+impl FeatureLevelCheck {
     /// The result of the last query.
     pub fn last_result(&self) -> Result<(), NotReadyError> {
         *self.last_result.lock()
@@ -71,20 +59,18 @@ impl FeatureLevelCheck {
         // The query waits for every metadata node, also for those that are off.
         let level = async {
             let known = client.known_level();
-            if known >= self.needed { Ok(known) } else { query_level(client).await }
+            if known >= FLOOR { Ok(known) } else { query_level(client).await }
         };
         let result = match timeout(QUERY_TIMEOUT, level).await {
-            Ok(Ok(level)) if level >= self.needed => Ok(()),
-            Ok(Ok(_)) => Err(NotReadyError::NotUpgraded(self.needed)),
+            Ok(Ok(level)) if level >= FLOOR => Ok(()),
+            Ok(Ok(_)) => Err(NotReadyError::NotUpgraded),
             Ok(Err(_)) | Err(_) => Err(NotReadyError::Unreachable),
         };
         match (previous, result) {
-            // Without a higher level, the gateway only lacks some features.
-            _ if self.needed > S3 => {}
-            (Err(NotReadyError::Unreachable), Err(error @ NotReadyError::NotUpgraded(_))) => {
+            (Err(NotReadyError::Unreachable), Err(error @ NotReadyError::NotUpgraded)) => {
                 tracing::warn!("{error}")
             }
-            (Err(NotReadyError::NotUpgraded(_)), Ok(())) => {
+            (Err(NotReadyError::NotUpgraded), Ok(())) => {
                 tracing::info!("the cluster was upgraded; the gateway now serves requests")
             }
             _ => {}
@@ -101,8 +87,7 @@ impl FeatureLevelCheck {
     }
 }
 
-/// Queries the cluster's feature level. The cluster partition is upgraded last, so any of its replicas proves the
-/// feature level of all partitions.
+/// Queries the cluster's feature level: the highest that a replica of the directory reports.
 #[boxed]
 pub async fn query_level(client: &Client) -> Result<u32, Error> {
     let reports = client.cluster().status().await?;

@@ -1,11 +1,10 @@
 //! Verifies the data of an object or part after its last byte.
 
-use crate::objects::{encryption::CustomerKey, error::Error::QuotaExceeded};
+use crate::objects::encryption::CustomerKey;
 use client::{
     Checksum, Error,
     requests::{Ending, Uploaded},
 };
-use std::io;
 
 /// Called with the plaintext's MD5 after the last byte. Returns the checksum to store; on an error, nothing is stored.
 pub type VerifyFn = Box<dyn FnOnce([u8; 16]) -> Result<Option<Checksum>, Error> + Send>;
@@ -20,16 +19,12 @@ pub fn expect_md5(expected: Option<String>) -> VerifyFn {
     })
 }
 
-/// The `at_end` callback for the client library. Uploads larger than `remaining_quota` are rejected.
+/// The `at_end` callback for the client library.
 pub fn at_end(
     customer_key: Option<CustomerKey>,
     verify: VerifyFn,
-    remaining_quota: u64,
 ) -> impl FnOnce(&Uploaded) -> Result<Ending, Error> + Send {
     move |uploaded: &Uploaded| {
-        if uploaded.size > remaining_quota {
-            return Err(Error::Source(io::Error::other(QuotaExceeded)));
-        }
         let checksum = verify(uploaded.md5.unwrap_or_default())?;
         let md5 = uploaded.md5.map(|md5| customer_key.map_or(md5, |key| key.stored_md5(md5)));
         Ok(Ending { checksum, md5, ..Ending::default() })

@@ -6,10 +6,7 @@ use crate::objects::{
     cluster_access::ClusterAccess,
     encryption::OpenKey,
     error::Error,
-    write::{
-        data_stream::{self, VerifyFn},
-        quota,
-    },
+    write::data_stream::{self, VerifyFn},
     write_context::{ChangeContext, requested},
 };
 use client::{
@@ -28,9 +25,8 @@ pub async fn put(
     (source, length): (Source, Option<u64>),
     verify: VerifyFn,
 ) -> Result<Part, Error> {
-    let remaining_quota = quota::check(access, &container.account, container, length).await?;
     access.gateway.reserve_transfer(&container.account, Some(&upload.policy), length).await?;
-    let at_end = data_stream::at_end(key.and_then(|key| key.customer), verify, remaining_quota);
+    let at_end = data_stream::at_end(key.and_then(|key| key.customer), verify);
     let mut put = access
         .within_quotas()
         .put_part(&container.account, &container.name, upload, number, source)
@@ -78,8 +74,6 @@ pub async fn complete(
         VersionAddress { account, container: name, object: &upload.object, which: Which::Current };
     let mut overwrite = None;
     if !upload.completed {
-        // The parts already count against the quota.
-        quota::check(access, account, container, Some(0)).await?;
         overwrite = ArchivingOverwrite::begin(access, container, address).await?;
     }
     let mut complete = access

@@ -112,7 +112,7 @@ async fn rejection(
     (!error.is_transient()).then(|| error.to_string())
 }
 
-/// DeleteBucketReplication. Without a rule it succeeds at any feature level.
+/// DeleteBucketReplication. It also succeeds without a rule.
 pub async fn delete(access: &ClusterAccess, bucket: &S3Bucket) -> Result<()> {
     if bucket.role.rule.is_some() {
         check_not_of_account(access, bucket, "").await?;

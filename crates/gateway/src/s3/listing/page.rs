@@ -82,9 +82,7 @@ impl<'a> S3ListPage<'a> {
         let in_time = if with_metadata { 1 } else { params.limit as usize };
         // Without a token, a client continues after the last item.
         let has_token = matches!(request, PageRequest::V2After(_) | PageRequest::V2Continued(_));
-        let level = access.client().cluster().cached_features().level;
-        let may_be_empty = has_token && level >= model::level::SHORT_PAGES;
-        let min_items = MinItems { in_time, late: if may_be_empty { 0 } else { 1 } };
+        let min_items = MinItems { in_time, late: if has_token { 0 } else { 1 } };
         let versions = matches!(request, PageRequest::Versions(_));
         let start = match request {
             PageRequest::V1(name) | PageRequest::V2After(name) => params.start((name, None)),

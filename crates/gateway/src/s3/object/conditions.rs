@@ -65,12 +65,8 @@ pub fn can_wait_for_commit(
     context: &ChangeContext,
     length: Option<u64>,
 ) -> bool {
-    // Below feature level 13, the commit cannot exclude the ETag that S3 shows for an object without an MD5.
-    let is_same_at_commit = matches!(
-        context.conditions[..],
-        [Condition::Absent | Condition::Present | Condition::Etag(_)]
-    );
-    is_same_at_commit
+    // Of two conditions, the commit's error does not say which one has failed.
+    context.conditions.len() == 1
         && length.is_some_and(|length| length <= model::MAX_SMALL_BYTES)
         && !call.headers.contains_key(EXPECT)
         // The current version would be archived before the commit.
@@ -85,16 +81,10 @@ pub async fn check_early(
     context: &ChangeContext,
 ) -> Result<()> {
     let is_retry = context.attempt.is_some_and(|(_, number)| number > 1);
-    let excludes_etag = context.conditions.iter().any(|it| matches!(it, Condition::NotEtag(_)));
-    if context.conditions.is_empty() || (is_retry && !excludes_etag) {
+    if context.conditions.is_empty() || is_retry {
         return Ok(());
     }
     let current = access.reader.head_if_exists(address).await?;
-    // Below feature level 13, only the gateway knows the ETag of an object without an MD5, so a retry is checked too.
-    let lacks_md5 = current.as_ref().is_some_and(|object| object.entry.md5.is_none());
-    if is_retry && !lacks_md5 {
-        return Ok(());
-    }
     let etag = current.map(|object| response::etag(&object.entry));
     for condition in &context.conditions {
         check_write_condition(condition, etag.as_deref().map(stored_etag))?;

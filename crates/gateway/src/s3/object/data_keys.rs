@@ -44,7 +44,7 @@ pub async fn choose(call: &S3Call, bucket: &S3Bucket) -> Result<Option<ObjectKey
                 "The bucket's encryption configuration blocks customer-provided keys (SSE-C).";
             return Err(Code::AccessDenied.because(text).into());
         }
-        return Ok(Some(Box::pin(gateway.sse_c_key(key)).await?));
+        return Ok(Some(key.for_new_object()));
     }
     let kms_key = match requested {
         None if !settings.encrypts_by_default() => return Ok(None),

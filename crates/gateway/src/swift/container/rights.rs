@@ -5,7 +5,6 @@ use crate::{
         archive::MODES,
         attributes::properties::{INTERNAL_PREFIX, internal_key},
         cluster_access::ClusterAccess,
-        write::quota::{BYTE_LIMIT_PROPERTY, CONTAINER_OBJECT_LIMIT_PROPERTY},
     },
     swift::{
         access::{acl::ContainerAcl, action::SwiftAction},
@@ -14,6 +13,7 @@ use crate::{
         error::SwiftError,
         metadata::SwiftMetadataChanges,
         path::container_name,
+        quota::{BYTE_LIMIT_PROPERTY, CONTAINER_OBJECT_LIMIT_PROPERTY},
     },
 };
 use http::Method;

@@ -135,7 +135,7 @@ async fn dispatch(
     parts: &Parts,
     payload: &mut Option<RequestPayload>,
 ) -> SwiftResult {
-    gateway.check_swift_level().await?;
+    gateway.check_level().await?;
     let path = parts.uri.path();
     if let Some(rest) = path.strip_prefix(PUBLIC).filter(|rest| rest.starts_with('/')) {
         return Box::pin(serve_public(gateway, info, parts, SwiftTarget::parse(&rest[1..])?)).await;

@@ -38,7 +38,7 @@ struct Bar {
     label: String,
 }
 
-/// The highest minute, with its busiest caller and bucket. Nodes of older releases report neither.
+/// The highest minute, with its busiest caller and bucket.
 struct Peak {
     value: String,
     time: String,

@@ -23,7 +23,6 @@ use s3::{
 
 /// Creates, changes or deletes an identity.
 pub async fn change(request: &UserRequest) -> HandlerResult {
-    request.gateway.check_iam_level().await?;
     let (account, target) = (request.account()?, selected(request)?);
     let (other, text) = (request.text("other"), request.text("text").replace("\r\n", "\n"));
     let update = |edit| Change::Update(vec![edit]);

@@ -61,7 +61,6 @@ struct Document<'a> {
 
 /// Renders the page.
 pub async fn show(request: &UserRequest) -> HandlerResult {
-    request.gateway.check_iam_level().await?;
     let account = request.account()?;
     let target = selected(request)?;
     let kind = target.kind;

@@ -27,7 +27,6 @@ struct ListPage<'a> {
 
 /// Renders the page.
 pub async fn list(request: &UserRequest) -> HandlerResult {
-    request.gateway.check_iam_level().await?;
     let account = request.account()?;
     request.require_account(&account).await?;
     let access = IamAccess::new(&request.gateway, request.context(), &account);
