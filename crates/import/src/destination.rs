@@ -303,16 +303,14 @@ impl<'a> Target<'a> {
         settings: &Settings,
         report: &RefCell<BucketReport>,
     ) -> Result<(), Error> {
-        let cluster = self.client.cluster();
-        let level = cluster.features().await.map_err(at_cluster)?.level;
-        let map = cluster.map().await.map_err(at_cluster)?;
+        let map = self.client.cluster().map().await.map_err(at_cluster)?;
         let classes: Vec<_> = map.policies.iter().map(|policy| policy.name.clone()).collect();
         let check = |kind: DocumentKind, content: &[u8]| -> s3::Result<()> {
             let config = S3BucketConfig::parse(kind, content, self.account)?;
             config.to_stored_form(self.account)?;
             match config {
                 S3BucketConfig::Policy(policy) => policy.check_for_bucket(bucket),
-                S3BucketConfig::Lifecycle(rules) => rules.check_transitions(&classes, level),
+                S3BucketConfig::Lifecycle(rules) => rules.check_transitions(&classes),
                 _ => Ok(()),
             }
         };

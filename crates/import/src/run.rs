@@ -9,7 +9,7 @@ mod rights;
 use crate::{
     config::{Config, Mode},
     destination::{Existing, Target, check_gateway},
-    error::{self, at_cluster, at_source},
+    error::{self, at_source},
     report::{BucketReport, Event},
     retry::SourceAccess,
     source::{Bucket, Dialect, Store},
@@ -17,7 +17,7 @@ use crate::{
 use client::Client;
 use conclusion::{Ending, Outcome};
 use futures::future::LocalBoxFuture;
-use model::{ContainerName, Error, ErrorKind, Peer, level};
+use model::{ContainerName, Error, ErrorKind, Peer};
 use provider::ProviderKey;
 use rights::UsersOutcome;
 use std::{
@@ -55,12 +55,6 @@ async fn connect_and_run(
 ) -> Result<(), Error> {
     config.check_urls()?;
     check_gateway(config).await?;
-    if client.cluster().features().await.map_err(at_cluster)?.level < level::REPLICATION {
-        return Err(Error::unavailable(format!(
-            "an import needs feature level {}: run `cairn cluster upgrade`",
-            level::REPLICATION
-        )));
-    }
     let source = Store::source(config, access).await.map_err(at_source)?;
     let target = Target::new(client, &config.account)?;
     let import = Import {

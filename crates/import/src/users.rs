@@ -17,4 +17,4 @@ pub(crate) use export::export_error;
 pub use export::{EXPORT_PATH, MAX_EXPORT_BYTES};
 pub use policy_file::{TranslatedPolicy, is_built_in, translate_policy};
 pub use report::UsersReport;
-pub use translation::{Destination, RULES, Users, translate, translate_files};
+pub use translation::{RULES, Users, translate, translate_files};

@@ -12,7 +12,7 @@ use crate::{
     },
     settings::Settings,
     source::{Bucket, Dialect},
-    users::{self, Destination, UsersReport},
+    users::{self, UsersReport},
 };
 use http::Method;
 use model::{ContainerName, Error, ErrorKind};
@@ -71,14 +71,11 @@ impl Import<'_> {
         let request = || ApiRequest::new(Method::GET, users::EXPORT_PATH);
         let export = self.source.fetch(&request, users::MAX_EXPORT_BYTES).await;
         let export = export.map_err(users::export_error)?;
-        let destination = Destination {
-            buckets: self.bucket_names(buckets).await?,
-            level: self.client.cluster().features().await.map_err(at_cluster)?.level,
-        };
+        let names = self.bucket_names(buckets).await?;
         let own_key = key.token.is_none().then_some((key.key_id.as_str(), key.key.as_str()));
-        let mut users = users::translate(&export, own_key, &destination)?;
+        let mut users = users::translate(&export, own_key, &names)?;
         users.accept_gains(&|text| self.is_accepted(text));
-        if destination.buckets.is_in_use && self.users_created().await?.is_some() {
+        if names.is_in_use && self.users_created().await?.is_some() {
             let enables_key = users.keep_revocations(self.client).await.map_err(at_cluster)?;
             let is_repeated_finish = self.config.mode.finishes()
                 && !self.config.reopen

@@ -1,6 +1,7 @@
 use super::{
+    BucketNames,
     export::{Files, unpack},
-    translation::{Destination, Users, translate_files},
+    translation::{Users, translate_files},
 };
 use serde_json::{Value, json};
 use std::io::Write;
@@ -14,12 +15,12 @@ fn files(tables: &Value) -> Files {
 }
 
 /// An account with the buckets `OLD=NEW` from MinIO, and its own with a plain name.
-fn destination(buckets: &[&str]) -> Destination {
-    let mut destination = Destination { level: model::level::HIGHEST, ..Destination::default() };
+fn destination(buckets: &[&str]) -> BucketNames {
+    let mut destination = BucketNames::default();
     for bucket in buckets {
         match bucket.split_once('=') {
-            Some((old, new)) => drop(destination.buckets.imported.insert(old.into(), new.into())),
-            None => drop(destination.buckets.foreign.insert((*bucket).into())),
+            Some((old, new)) => drop(destination.imported.insert(old.into(), new.into())),
+            None => drop(destination.foreign.insert((*bucket).into())),
         }
     }
     destination
@@ -192,7 +193,7 @@ fn a_bucket_that_is_newer_than_the_finish_is_compared() {
     let enables_key = |newer: &str| {
         // The Deny follows the bucket to its new name.
         let mut destination = destination(&["secret=vault"]);
-        destination.buckets.newer.insert(newer.into());
+        destination.newer.insert(newer.into());
         let users = translate_files(&files(&tables), ("root", SECRET), &destination).unwrap();
         enabled_keys(&users).contains(&"ann")
     };

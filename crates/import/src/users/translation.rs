@@ -9,7 +9,6 @@ use crate::rights::{names::BucketNames, pattern::Renames, policy};
 use jiff::Timestamp;
 use model::{
     AccessKeyId, Error, Identity, IdentityKind, IdentityName, SecretKey, iam::built_in_policy,
-    level,
 };
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,15 +20,6 @@ pub const RULES: &str = "minio-rules";
 
 /// The policies that every MinIO has, besides those that Cairn has too. They are imported only if they are attached.
 const MINIO_POLICIES: [&str; 3] = ["consoleAdmin", "diagnostics", "tablesAdmin"];
-
-/// Where the users go.
-#[derive(Default)]
-pub struct Destination {
-    /// The buckets that their policies will meet.
-    pub buckets: BucketNames,
-    /// The cluster's feature level.
-    pub level: u32,
-}
 
 /// MinIO's identities, ready to be stored.
 #[derive(Default)]
@@ -65,23 +55,23 @@ pub(super) struct KeyLimits {
 }
 
 /// Translates an export. `own_key` is the id and the secret that fetched it: the root user's, if the export lacks it.
-/// It is `None` for a temporary key, which no export has.
+/// It is `None` for a temporary key, which no export has. `buckets` are those that the policies will meet.
 pub fn translate<'a>(
     zip: &[u8],
     own_key: impl Into<Option<(&'a str, &'a str)>>,
-    destination: &Destination,
+    buckets: &BucketNames,
 ) -> Result<Users, Error> {
-    translate_files(&export::unpack(zip, MAX_EXPORT_BYTES)?, own_key, destination)
+    translate_files(&export::unpack(zip, MAX_EXPORT_BYTES)?, own_key, buckets)
 }
 
 /// Like [`translate`], for the unpacked files by path.
 pub fn translate_files<'a>(
     files: &Files,
     own_key: impl Into<Option<(&'a str, &'a str)>>,
-    destination: &Destination,
+    buckets: &BucketNames,
 ) -> Result<Users, Error> {
     let export = Export::parse(files)?;
-    let mut users = Users { renames: destination.buckets.renames(), ..Users::default() };
+    let mut users = Users { renames: buckets.renames(), ..Users::default() };
     let policy_names = users.add_policies(&export);
     users.add_rules(&export);
     // MinIO ignores the name of a policy that does not exist.
@@ -127,12 +117,9 @@ pub fn translate_files<'a>(
     for (id, account) in &export.service_accounts {
         let enabled = is_enabled(&account.status) && !disabled.contains(&account.parent);
         let is_known = export.users.contains_key(&account.parent);
-        users.add_service_account(id, account, is_known, enabled, destination.level);
+        users.add_service_account(id, account, is_known, enabled);
     }
-    if destination.level < level::KEY_EXPIRY {
-        users.note(format!("gateways of release 0.3 ignore most of {RULES}: upgrade them all"));
-    }
-    users.compare(&export, &destination.buckets);
+    users.compare(&export, buckets);
     Ok(users)
 }
 
@@ -221,7 +208,6 @@ impl Users {
         account: &ServiceAccount,
         has_known_user: bool,
         enabled: bool,
-        cluster_level: u32,
     ) {
         let parent = &account.parent;
         let is_of_root = self.root.as_ref() == Some(parent);
@@ -233,10 +219,6 @@ impl Users {
             _ if !has_known_user && !is_of_root => {
                 Err(format!("its user {parent} is the root user, or comes from LDAP or OpenID"))
             }
-            Ok(Some(_)) if cluster_level < level::KEY_EXPIRY => Err(format!(
-                "it expires, which needs feature level {}: run `cairn cluster upgrade`",
-                level::KEY_EXPIRY
-            )),
             Err(cause) => Err(cause),
             Ok(expires) => {
                 let json = account.policy().map(|json| match is_of_root {
