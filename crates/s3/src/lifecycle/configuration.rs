@@ -6,12 +6,12 @@ use super::{
     transition::{MinimumSize, Transition},
 };
 use crate::{
-    Code, Result, rule_id,
+    Result, rule_id,
     storage_class::{self, STANDARD},
     time,
     xml::{XmlElement, XmlWriter, malformed},
 };
-use model::{PolicyName, Tags, Versioning, level};
+use model::{PolicyName, Tags, Versioning};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
 
@@ -68,15 +68,8 @@ impl LifecycleConfig {
         self.rules.iter().any(|rule| !rule.transitions.is_empty())
     }
 
-    /// Rejects transitions that a cluster with these policies and this feature level cannot apply.
-    pub fn check_transitions(&self, policies: &[PolicyName], feature_level: u32) -> Result<()> {
-        if self.has_transitions() && feature_level < level::REENCODING {
-            return Err(Code::NotImplemented.because(format!(
-                "Lifecycle transitions need feature level {}. An operator runs `cairn cluster \
-                 upgrade` once all metadata nodes and gateways have this release.",
-                level::REENCODING
-            )));
-        }
+    /// Rejects transitions that a cluster with these policies cannot apply.
+    pub fn check_transitions(&self, policies: &[PolicyName]) -> Result<()> {
         for Transition { class, .. } in self.rules.iter().flat_map(|rule| &rule.transitions) {
             if class.as_str() != STANDARD && !policies.contains(class) {
                 return Err(storage_class::undefined(class.as_str(), policies.iter()));

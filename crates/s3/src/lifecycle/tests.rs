@@ -274,15 +274,14 @@ fn only_transitions_add_fields_to_the_stored_form() {
 }
 
 #[test]
-fn transitions_need_their_classes_and_feature_level() {
-    let check = |rule: &str, level| {
+fn transitions_need_their_classes() {
+    let check = |rule: &str| {
         let rules = read(&[rule]).unwrap();
-        rules.check_transitions(&["A".parse().unwrap()], level).map_err(|error| error.code)
+        rules.check_transitions(&["A".parse().unwrap()]).map_err(|error| error.code)
     };
-    assert_eq!(check(&(after(1, "A") + &after(2, "STANDARD")), 12), Ok(()));
-    assert_eq!(check(&after(1, "STANDARD_IA"), 12), Err(Code::InvalidStorageClass));
-    assert_eq!(check(&after(1, "A"), 11), Err(Code::NotImplemented));
-    assert_eq!(check(TWO_DAYS, 11), Ok(()));
+    assert_eq!(check(&(after(1, "A") + &after(2, "STANDARD"))), Ok(()));
+    assert_eq!(check(&after(1, "STANDARD_IA")), Err(Code::InvalidStorageClass));
+    assert_eq!(check(TWO_DAYS), Ok(()));
 }
 
 #[test]

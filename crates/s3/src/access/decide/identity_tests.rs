@@ -284,7 +284,6 @@ fn principals_match_by_name_number_and_path() {
     for (arn, expected) in [(format!("{of_session}2"), false), (of_session, true)] {
         let settings = bucket_with(&statement("Allow", &arn));
         assert_eq!(READ.passes_in(&callers[1], &settings), expected);
-        assert!(settings.policy.unwrap().needs_iam_level());
     }
     let is_like = |text: &str| {
         READ.passes(&member(&format!("Allow * * StringLike aws:PrincipalAccount {text}*")))

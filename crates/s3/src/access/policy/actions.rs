@@ -9,10 +9,7 @@ use crate::{
     Result,
     access::action::{self, ActionBits},
 };
-use model::{
-    Action,
-    action::{Service, Spelling},
-};
+use model::{Action, action::Service};
 
 /// The services whose actions are evaluated.
 const SERVICES: [&str; 5] = ["s3", "iam", "sts", "kms", "cairn"];
@@ -46,15 +43,6 @@ impl ActionPattern {
                 )),
                 _ => parsed.unknown(),
             });
-        }
-        let predates_iam = |action: Action| {
-            action.is_of(Service::S3) && action.rules().spelling != Spelling::OfMinio
-        };
-        if !parsed.known().any(predates_iam) {
-            dialect.require_iam_level();
-        }
-        if parsed.bits == 0 && parsed.known().any(Action::fits_bucket_policy) {
-            dialect.needs.borrow_mut().cairn_actions = true;
         }
         Ok(parsed)
     }

@@ -48,14 +48,8 @@ pub struct PolicyNeeds {
     pub claims: BTreeSet<String>,
     /// Whether the policy uses `s3:ExistingObjectTag`.
     pub object_tags: bool,
-    /// Whether the policy uses a part of the language that came with the feature level of IAM.
-    pub iam_level: bool,
-    /// Whether the policy uses a condition key that came with [`model::level::CONDITION_KEYS`].
-    pub condition_keys_level: bool,
     /// Whether the policy uses `s3:TlsVersion`.
     pub tls_version: bool,
-    /// Whether the policy names a `cairn:` action.
-    pub cairn_actions: bool,
     /// Whether an identity policy has the principal `*`, which Ceph accepts there and which changes nothing.
     pub lenient_principal: bool,
 }
@@ -69,14 +63,4 @@ pub struct PolicyDialect {
     pub issuers: Vec<String>,
     /// Collected during parsing.
     pub needs: RefCell<PolicyNeeds>,
-}
-
-impl PolicyDialect {
-    pub fn require_iam_level(&self) {
-        self.needs.borrow_mut().iam_level = true;
-    }
-
-    pub fn require_condition_keys_level(&self) {
-        self.needs.borrow_mut().condition_keys_level = true;
-    }
 }

@@ -74,7 +74,6 @@ impl GlobalKey {
             "aws:referer" => Self::Other(|request| request.context().header("referer")),
             "aws:useragent" => Self::Other(|request| request.context().header("user-agent")),
             "cairn:protocol" => {
-                dialect.require_iam_level();
                 Self::Other(|request| Some(request.context().protocol.as_str().into()))
             }
             "sts:externalid" if dialect.kind == PolicyKind::Trust => {
@@ -83,16 +82,6 @@ impl GlobalKey {
             "sts:rolesessionname" if dialect.kind == PolicyKind::Trust => {
                 Self::Other(|request| Some(request.assume()?.session_name.to_owned()))
             }
-            name => {
-                let key = Self::parse_newer_key(name)?;
-                dialect.require_condition_keys_level();
-                key
-            }
-        })
-    }
-
-    fn parse_newer_key(name: &str) -> Option<Self> {
-        Some(match name {
             "aws:groups" => Self::Groups,
             "cairn:baserole" => {
                 Self::Other(|request| Some(request.signer()?.role.as_str().to_owned()))
@@ -105,7 +94,7 @@ impl GlobalKey {
                 let context = request.context();
                 Some(time::iso(context.caller.session()?.issue_time(context.now)))
             }),
-            _ if ABSENT_KEYS.split_whitespace().any(|absent| absent == name) => Self::Absent,
+            name if ABSENT_KEYS.split_whitespace().any(|absent| absent == name) => Self::Absent,
             _ => return None,
         })
     }
@@ -120,7 +109,6 @@ impl GlobalKey {
         let issuer = issuers.max_by_key(|issuer| issuer.len()).cloned();
         let name = after(issuer.as_deref().unwrap_or("jwt"))
             .filter(|_| dialect.kind != PolicyKind::Bucket)?;
-        dialect.require_iam_level();
         dialect.needs.borrow_mut().claims.insert(name.to_owned());
         Some(Self::Claim { issuer, name: name.to_owned() })
     }

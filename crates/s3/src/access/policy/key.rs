@@ -111,25 +111,12 @@ impl ConditionKey {
         let key = match (name.to_ascii_lowercase().split_once(':'), tag) {
             (Some(("s3", "existingobjecttag")), Some(tag)) => Some(Self::ExistingTag(tag.into())),
             (Some(("s3", "requestobjecttag")), Some(tag)) => Some(Self::NewTag(tag.into())),
-            (Some(("s3", name)), None) => {
-                Self::parse_s3_key(name).or_else(|| Self::parse_newer_s3_key(name, dialect))
-            }
+            (Some(("s3", name)), None) => Self::parse_s3_key(name),
             _ => None,
         };
         dialect.needs.borrow_mut().object_tags |= matches!(key, Some(Self::ExistingTag(_)));
+        dialect.needs.borrow_mut().tls_version |= matches!(key, Some(Self::TlsVersion));
         key.ok_or_else(|| malformed(format!("the condition key {text:?} is not supported")))
-    }
-
-    fn parse_newer_s3_key(name: &str, dialect: &PolicyDialect) -> Option<Self> {
-        let key = match name {
-            "tlsversion" => Self::TlsVersion,
-            "locationconstraint" => Self::LocationConstraint,
-            "signatureversion" => Self::Other(signature_version),
-            _ => return None,
-        };
-        dialect.require_condition_keys_level();
-        dialect.needs.borrow_mut().tls_version |= matches!(key, Self::TlsVersion);
-        Some(key)
     }
 
     fn parse_s3_key(name: &str) -> Option<Self> {
@@ -157,6 +144,9 @@ impl ConditionKey {
             "versionid" => Self::VersionId,
             "authtype" => Self::Other(|request| Some(auth_type(&request.context)?.into())),
             "signatureage" => Self::Other(signature_age),
+            "signatureversion" => Self::Other(signature_version),
+            "tlsversion" => Self::TlsVersion,
+            "locationconstraint" => Self::LocationConstraint,
             "x-amz-content-sha256" => Self::Other(content_sha256),
             "x-amz-copy-source" => Self::Other(copy_source),
             "objectcreationoperation" => Self::Other(creates_object),

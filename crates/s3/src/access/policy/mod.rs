@@ -116,9 +116,6 @@ impl Policy {
             issuers: Vec::new(),
             needs: Default::default(),
         };
-        if version == Some("") || members.contains_key("ID") {
-            dialect.require_iam_level();
-        }
         let items = members.get("Statement").map(PolicyJson::items).unwrap_or_default();
         if items.is_empty() {
             return Err(malformed("it needs a Statement"));
@@ -133,25 +130,9 @@ impl Policy {
         Ok(Self { text: text.to_owned(), statements, origin, needs: dialect.needs.take() })
     }
 
-    /// Whether releases from before the feature level of IAM cannot read the policy, and would deny everything.
-    pub fn needs_iam_level(&self) -> bool {
-        self.needs.iam_level
-    }
-
-    /// Whether releases from before [`model::level::CONDITION_KEYS`] cannot read the policy.
-    pub fn needs_condition_keys_level(&self) -> bool {
-        self.needs.condition_keys_level
-    }
-
     /// Whether the policy tests `s3:TlsVersion`.
     pub fn tests_tls_version(&self) -> bool {
         self.needs.tls_version
-    }
-
-    /// Whether the policy names a `cairn:` action. Older releases cannot read such a bucket policy, and would deny
-    /// everything.
-    pub fn names_cairn_actions(&self) -> bool {
-        self.needs.cairn_actions
     }
 
     /// Whether the policy's actions and condition keys have MinIO's meaning.

@@ -82,9 +82,6 @@ impl Principal {
                 _ => Self::parse(text).ok_or_else(|| unknown(text)),
             })?);
         }
-        if principals.iter().any(|principal| matches!(principal, Self::Role { .. })) {
-            dialect.require_iam_level();
-        }
         if principals.is_empty() { Err(unknown("")) } else { Ok(principals) }
     }
 

@@ -45,7 +45,6 @@ impl ResourcePattern {
         if let Some(name) = name.filter(|name| !name.is_empty()) {
             return parse(ArnScope::S3, name);
         }
-        dialect.require_iam_level();
         let normalized = text.replacen(":${aws:PrincipalAccount}:", "::", 1).replacen(
             "arn:minio:kms:::",
             "arn:aws:kms:::key/",

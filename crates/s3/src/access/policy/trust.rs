@@ -32,11 +32,6 @@ impl TrustPolicy {
         })
     }
 
-    /// Whether releases from before [`model::level::CONDITION_KEYS`] cannot read the policy.
-    pub fn needs_condition_keys_level(&self) -> bool {
-        self.0.needs_condition_keys_level()
-    }
-
     /// The number of the first statement that does not count, because it is open to all tokens of the issuer.
     pub(in crate::access) fn open_statement(
         &self,
