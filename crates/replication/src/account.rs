@@ -1,7 +1,7 @@
 //! The calls between the two sites of an account mirror, and their client.
 
 use crate::{
-    error::{ErrorKind, Result},
+    error::{Error, ErrorKind, Result},
     session::{post, send, unexpected},
     wire::{self, Reply, Request},
 };
@@ -73,7 +73,7 @@ pub enum AccountCall {
     TakeOver,
     /// Looks for buckets with the names of the source's read-only ones. Returns `Outcomes`: `Failed` if there is one.
     FindNamesakes(Vec<ContainerName>),
-    /// Returns `Holdings`, in any role. Release 0.4 rejects this call and all later ones.
+    /// Returns `Holdings`, in any role.
     ListHoldings,
     /// Returns `Report`.
     Inspect,
@@ -187,32 +187,37 @@ impl AccountClient {
         }
     }
 
-    /// Sends [`AccountCall::ListHoldings`]. Returns `None` if the other site cannot answer that.
+    /// Sends [`AccountCall::ListHoldings`].
     #[boxed]
-    pub async fn holdings(&self) -> Result<Option<Holdings>> {
-        match self.call_if_known(AccountCall::ListHoldings).await? {
-            Some(AccountReply::Holdings(holdings)) => Ok(Some(holdings)),
-            Some(_) => Err(unexpected()),
-            None => Ok(None),
+    pub async fn holdings(&self) -> Result<Holdings> {
+        match self.call(AccountCall::ListHoldings).await.map_err(Error::with_upgrade_advice)? {
+            AccountReply::Holdings(holdings) => Ok(holdings),
+            _ => Err(unexpected()),
         }
     }
 
-    /// Sends [`AccountCall::Inspect`]. Returns `None` if the other site cannot answer that.
+    /// Sends [`AccountCall::Inspect`].
     #[boxed]
-    pub async fn inspect(&self) -> Result<Option<SiteReport>> {
-        match self.call_if_known(AccountCall::Inspect).await? {
-            Some(AccountReply::Report(report)) => Ok(Some(report)),
-            Some(_) => Err(unexpected()),
-            None => Ok(None),
+    pub async fn inspect(&self) -> Result<SiteReport> {
+        match self.call(AccountCall::Inspect).await.map_err(Error::with_upgrade_advice)? {
+            AccountReply::Report(report) => Ok(report),
+            _ => Err(unexpected()),
         }
     }
 
-    /// Sends a call that release 0.4 does not know. Returns `None` if the other site rejects the call.
+    /// Sends [`AccountCall::Suspend`].
     #[boxed]
-    pub async fn call_if_known(&self, call: AccountCall) -> Result<Option<AccountReply>> {
+    pub async fn suspend(&self, is_suspended: bool) -> Result<()> {
+        let state = self.state(AccountCall::Suspend(is_suspended)).await;
+        state.map(drop).map_err(Error::with_upgrade_advice)
+    }
+
+    /// Offers restrictions to a fenced site. That site rejects them unless the sender is its successor, which is no error.
+    #[boxed]
+    pub async fn offer_restrictions(&self, call: AccountCall) -> Result<()> {
         match self.call(call).await {
-            Err(error) if error.kind == ErrorKind::Rejected => Ok(None),
-            reply => reply.map(Some),
+            Err(error) if error.kind == ErrorKind::Rejected => Ok(()),
+            reply => reply.map(drop),
         }
     }
 

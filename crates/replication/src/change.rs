@@ -163,7 +163,7 @@ pub enum TransferKey {
         /// Whether the source uses a KMS key. The replica then uses its default KMS key, if it has one.
         is_kms: bool,
     },
-    /// SSE-KMS, for a replica after release 0.3. It seals the key under one of its KMS keys, or rejects the version.
+    /// SSE-KMS: the replica seals the key under one of its KMS keys, or rejects the version.
     Kms {
         /// The secret bytes.
         key: [u8; 32],

@@ -78,6 +78,19 @@ impl Error {
     pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
         Self { kind, message: message.into() }
     }
+
+    /// Adds the remedy to the error of a call that only a site of an unsupported release rejects.
+    pub(crate) fn with_upgrade_advice(self) -> Self {
+        if self.kind != ErrorKind::Rejected {
+            return self;
+        }
+        let message = format!(
+            "the other site is more than one release behind: upgrade it to release 0.5 or later, and \
+             run `cairn cluster upgrade` there ({})",
+            self.message
+        );
+        Self { message, ..self }
+    }
 }
 
 impl From<ApiError> for Error {

@@ -38,8 +38,8 @@ pub struct Session {
     replica: Peer,
     complete_up_to: Option<u64>,
     checkpoints: Checkpoints,
-    /// Identifies the process that led the replica when the session began; `None` if the replica runs release 0.3.
-    leader: Option<u64>,
+    /// Identifies the process that led the replica when the session began.
+    leader: u64,
     /// The last checkpoint that the replica has acknowledged in this session.
     acknowledged: Arc<AtomicU64>,
 }
@@ -54,23 +54,28 @@ impl Session {
         else {
             return Err(unexpected());
         };
-        let mut session = Self {
+        let request = wire::frame(&Request::InSession(session, Call::Leader));
+        let reply = send(&api, post(bucket, "leader").bytes(request)).await;
+        let Reply::Leader(leader) = reply.map_err(Error::with_upgrade_advice)? else {
+            return Err(unexpected());
+        };
+        Ok(Self {
             api,
             bucket: bucket.into(),
             id: session,
             replica,
             complete_up_to,
             checkpoints,
-            leader: None,
+            leader,
             acknowledged: Arc::default(),
-        };
-        session.leader = match session.call("leader", Call::Leader).await {
-            Ok(Reply::Leader(leader)) => Some(leader),
-            Ok(_) => return Err(unexpected()),
-            Err(error) if error.kind == ErrorKind::Rejected => None,
-            Err(error) => return Err(error),
-        };
-        Ok(session)
+        })
+    }
+
+    /// Rejects a replica whose site is more than one release behind. Changes nothing.
+    #[boxed]
+    pub async fn check_release(&self) -> Result<()> {
+        // No message names a release. Release 0.5 added this call, and accepts it once its cluster is upgraded.
+        self.lost_history(Vec::new()).await.map_err(Error::with_upgrade_advice)
     }
 
     /// Checks that a bucket is a replica that accepts the key's user. Changes nothing.
@@ -86,14 +91,14 @@ impl Session {
         replica: Peer,
     ) -> Result<bool> {
         let frame = wire::frame(&Request::Replaced { source, replica });
-        match send(&api, post(bucket, "replaced").bytes(frame)).await? {
+        let reply = send(&api, post(bucket, "replaced").bytes(frame)).await;
+        match reply.map_err(Error::with_upgrade_advice)? {
             Reply::Replaced(is_replaced) => Ok(is_replaced),
             _ => Err(unexpected()),
         }
     }
 
-    /// Has the replica take over the source's settings, and returns its warnings. Only a replica that cannot do so at
-    /// all answers with [`ErrorKind::Rejected`].
+    /// Has the replica take over the source's settings, and returns its warnings.
     #[boxed]
     pub async fn configure(
         &self,
@@ -109,13 +114,10 @@ impl Session {
         }
     }
 
-    /// Adds the periods for which the source has lost its history to the replica's. Release 0.4 ignores them.
+    /// Adds the periods for which the source has lost its history to the replica's.
     #[boxed]
     pub async fn lost_history(&self, periods: Vec<std::ops::Range<u64>>) -> Result<()> {
-        match self.call("history", Call::LostHistory(periods)).await {
-            Err(error) if error.kind == ErrorKind::Rejected => Ok(()),
-            reply => done(reply?),
-        }
+        done(self.call("history", Call::LostHistory(periods)).await?)
     }
 
     /// Replaces the timelines of those of the versions that the replica has. Release 0.5 ignores them.
@@ -301,26 +303,15 @@ impl Session {
     #[boxed]
     pub async fn progress(&self, complete_up_to: Option<u64>, checkpoint: u64) -> Result<()> {
         let previous = self.acknowledged.load(Ordering::Relaxed);
-        let call = match self.leader {
-            Some(leader) => Call::Advance { leader, previous, complete_up_to, checkpoint },
-            None => Call::Progress { complete_up_to, checkpoint },
-        };
+        let call = Call::Advance { leader: self.leader, previous, complete_up_to, checkpoint };
         done(self.call("progress", call).await?)?;
         self.acknowledged.store(checkpoint, Ordering::Relaxed);
         Ok(())
     }
 
-    /// Whether the replica serves [`Self::check`], [`Self::read`] and [`Self::heal`].
-    pub fn can_heal(&self) -> bool {
-        self.leader.is_some()
-    }
-
-    /// Up to 1,000 versions that the replica knows to be unreadable; `None` if it runs release 0.3.
+    /// Up to 1,000 versions that the replica knows to be unreadable.
     #[boxed]
-    pub async fn lost(&self) -> Result<Option<Vec<VersionPosition>>> {
-        if !self.can_heal() {
-            return Ok(None);
-        }
+    pub async fn lost(&self) -> Result<Vec<VersionPosition>> {
         // The replica reads the chunks of each suspect, so one response for all of them would come too late.
         let mut lost = BTreeSet::new();
         let mut cursor = LostCursor::default();
@@ -335,7 +326,7 @@ impl Session {
                 Some(next) => cursor = next,
             }
         }
-        Ok(Some(lost.into_iter().take(MAX_BATCH).collect()))
+        Ok(lost.into_iter().take(MAX_BATCH).collect())
     }
 
     /// Has the replica read up to 1,000 ranges of together [`wire::MAX_CHECK_BYTES`]. Returns the unreadable versions.

@@ -80,7 +80,7 @@ pub enum Request {
     InSession(JobId, Call),
     /// Checks that the bucket is a replica that accepts the sender.
     Probe,
-    /// A call of the other site of an account mirror. Release 0.3 rejects this request and all later ones.
+    /// A call of the other site of an account mirror.
     Account(SiteState, AccountCall),
     /// Asks whether the bucket has replaced its source.
     Replaced {
@@ -121,13 +121,14 @@ pub enum Call {
         part: PartInfo,
     },
     AbortUploads,
+    /// Sent only by releases that are no longer supported, and rejected. It keeps the numbers of the later calls.
     Progress {
         complete_up_to: Option<u64>,
         checkpoint: u64,
     },
-    /// Asks for [`Reply::Leader`]. Release 0.3 rejects this call and all later ones.
+    /// Asks for [`Reply::Leader`].
     Leader,
-    /// As `Progress`, but ends with `StaleSession` unless the replica has this leader and the `previous` checkpoint.
+    /// Records the replica's progress. Ends with `StaleSession` unless the replica has this leader and the `previous` checkpoint.
     Advance {
         leader: u64,
         previous: u64,
@@ -147,7 +148,7 @@ pub enum Call {
         /// Whether the replica may lack changes of objects that are older than the settings.
         is_behind: bool,
     },
-    /// The periods for which the source has lost its history. Release 0.4 rejects this call and all later ones.
+    /// The periods for which the source has lost its history.
     LostHistory(Vec<std::ops::Range<u64>>),
     /// The timelines of up to [`MAX_BATCH`] versions. Release 0.5 rejects this call and all later ones.
     Timelines(Vec<(VersionPosition, Timeline)>),

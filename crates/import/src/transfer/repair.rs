@@ -33,9 +33,8 @@ impl Transfers<'_> {
     ) -> Result<Reading, Failure> {
         let _slot = self.slots.acquire().await;
         // S3 does not serve Swift's manifests and symlinks as they are stored.
-        let reads_stored_bytes = self.source.store.dialect == Dialect::Swift
-            && stored.cipher.is_none()
-            && self.session.can_heal();
+        let reads_stored_bytes =
+            self.source.store.dialect == Dialect::Swift && stored.cipher.is_none();
         let reading = match reads_stored_bytes {
             true => compare_with(self.source, listed, self.hash_stored(stored)).await?,
             false => compare_bytes(self.source, &self.target, listed).await?,
@@ -90,11 +89,6 @@ impl Transfers<'_> {
                      --bucket {}=NEW, or give this version up with --accept",
                 self.source.name
             )));
-        }
-        if !self.session.can_heal() {
-            return Err(Failure::Differs(
-                "it is under a compliance lock, so upgrade the gateways".into(),
-            ));
         }
         let _slot = self.slots.acquire().await;
         if stored.kind == EntryKind::Whole {

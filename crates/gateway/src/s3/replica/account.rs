@@ -6,7 +6,6 @@ mod properties;
 use super::{
     body::BodyReader,
     error::{ReplicaError, Result},
-    settings::check_level,
 };
 use crate::{
     objects::{audit_trail::event_on, cluster_access::ClusterAccess},
@@ -31,7 +30,7 @@ use audit::{Event, Kind};
 use client::{AccountName, Client, Which};
 use http::Response;
 use model::{
-    Action, level,
+    Action,
     sites::{AccountMirror, MirrorRole, SharedState},
 };
 use replication::{
@@ -151,7 +150,6 @@ impl SiteCall<'_> {
                 return Ok(AccountReply::Report(report.map_err(try_again)?));
             }
             AccountCall::Suspend(is_suspended) => {
-                check_level(self.client, level::ONE_WRITER).await?;
                 self.admit().await?;
                 self.follow_suspension(is_suspended).await?;
             }
@@ -291,7 +289,6 @@ impl SiteCall<'_> {
 
     /// Rejects any sender but the site that has fenced this one, with all that it had received from here.
     async fn check_successor(&self) -> Result<()> {
-        check_level(self.client, level::ONE_WRITER).await?;
         let AccountMirror { role, is_settled, overruled_term, checkpoint, .. } = self.mirror;
         let is_successor =
             self.sender.term == overruled_term && self.sender.checkpoint + 1 >= checkpoint;
@@ -340,7 +337,7 @@ impl SiteCall<'_> {
     }
 }
 
-/// The source would take a rejection for the answer of an older release, and not repeat its call.
+/// The source would take a rejection as final, and not repeat its call.
 fn try_again(error: impl std::fmt::Display) -> ReplicaError {
     ReplicaError::new(ErrorKind::Unavailable, error.to_string())
 }

@@ -62,7 +62,7 @@ async fn run(
         Request::Open(source) => return open(call, bucket, &replica, source).boxed().await,
         Request::InSession(id, message) => (id, message),
         Request::Replaced { source, replica: former } => {
-            return settings::replaced(access.client(), &replica, source, former).await;
+            return settings::replaced(&replica, source, former).await;
         }
         Request::Account(..) => {
             return Err(ReplicaError::new(ErrorKind::Denied, "the key is not that of a mirror"));
@@ -118,9 +118,10 @@ async fn run(
             session.replica.session(id).progress(complete_up_to, checkpoint).await?;
             return Ok(Reply::Done);
         }
-        Call::Progress { complete_up_to, checkpoint } => {
-            session.replica.session(id).progress(complete_up_to, checkpoint).await?;
-            return Ok(Reply::Done);
+        Call::Progress { .. } => {
+            return Err(ReplicaError::rejected(
+                "the source's site is more than one release behind the replica's: upgrade it",
+            ));
         }
     };
     handler.await

@@ -14,10 +14,7 @@ use client::{
     admin::{Peer, Replication},
     types::{DocumentKind, KmsKeyRef},
 };
-use model::{
-    level,
-    sites::{BucketChange, Configuration, ContainerSettings, SourceSettings, StatementId},
-};
+use model::sites::{BucketChange, Configuration, ContainerSettings, SourceSettings, StatementId};
 use replication::{
     Entry, ErrorKind, HELD_SETTINGS,
     wire::{LACKS_POLICY, MAX_BATCH, Reply},
@@ -27,34 +24,16 @@ use s3::settings::mirror::{
 };
 use std::{collections::BTreeSet, ops::Range};
 
-/// Below that level the replica answers like an earlier release, which the source takes into account.
-pub async fn check_level(client: &Client, needed: u32) -> Result<()> {
-    if client.cluster().features().await?.level < needed {
-        return Err(ReplicaError::rejected("the replica's cluster needs `cairn cluster upgrade`"));
-    }
-    Ok(())
-}
-
 /// The identity that a replica shows to its source. It changes with the master key, because the loss of that key loses all
 /// encrypted versions, and a source compares all versions of a replica that it does not know.
 pub async fn with_key_mark(gateway: &Gateway, replica: Peer) -> Result<Peer> {
-    let access = ClusterAccess::of_gateway(gateway);
-    if access.client().cluster().features().await?.level < level::ONE_WRITER {
-        return Ok(replica);
-    }
     let key = gateway.master_key().await?.reveal();
     let [a, b, c, ..] = blake3::derive_key("cairn replica identity v1", key);
     Ok(replica.with_key_mark([a, b, c]))
 }
 
 /// Whether the bucket was the `replica` of this `source`, and was promoted for more than a drill.
-pub async fn replaced(
-    client: &Client,
-    bucket: &Replication,
-    source: Peer,
-    replica: Peer,
-) -> Result<Reply> {
-    check_level(client, level::SITES).await?;
+pub async fn replaced(bucket: &Replication, source: Peer, replica: Peer) -> Result<Reply> {
     Ok(Reply::Replaced(bucket.site().await?.promotion.is_some_and(|promotion| {
         promotion.source == Some(source.container)
             && promotion.accepted == replica.without_key_mark().accepted
@@ -67,9 +46,8 @@ impl SessionCall<'_> {
     /// and a frozen one takes only the restrictions.
     pub async fn configure(self, source: Box<SourceSettings>, is_behind: bool) -> Result<Reply> {
         let access = ClusterAccess::of_gateway(&self.call.gateway);
-        check_level(access.client(), level::SITES).await?;
         let outcome = self.take_over(&access, *source, is_behind).await;
-        // The source must not mistake a failure for the answer of an older release, and send objects.
+        // A source of release 0.5 would take a rejection for the answer of an older release, and send objects.
         let warnings = outcome.map_err(|ReplicaError(error)| match error.kind {
             ErrorKind::Rejected => ReplicaError::new(ErrorKind::Unavailable, error.message),
             _ => ReplicaError(error),
@@ -96,14 +74,15 @@ impl SessionCall<'_> {
 
     /// Records the periods to which the source cannot be rewound.
     pub async fn add_lost_history(self, periods: Vec<Range<u64>>) -> Result<Reply> {
-        let access = ClusterAccess::of_gateway(&self.call.gateway);
-        check_level(access.client(), level::ONE_WRITER).await?;
         if periods.len() > MAX_BATCH {
             return Err(ReplicaError::rejected(format!(
                 "a request has at most {MAX_BATCH} periods"
             )));
         }
-        self.replica.change_site(None, &BucketChange::AddLostHistory(periods)).await?;
+        // A source checks the release with an empty list.
+        if !periods.is_empty() {
+            self.replica.change_site(None, &BucketChange::AddLostHistory(periods)).await?;
+        }
         Ok(Reply::Done)
     }
 

@@ -76,16 +76,7 @@ pub async fn check(job: &mut AccountJob, other: Option<SiteState>) -> Result<Des
     }
     let theirs = match other {
         Some(_) => ask_for_holdings(job).await?,
-        None => Some(Holdings::default()),
-    };
-    let Some(theirs) = theirs else {
-        // A source raises its checkpoint before each call, so a replica that has missed no call is one behind at most.
-        let has_all = successor.is_some_and(|other| other.checkpoint + 1 >= checkpoint);
-        let unknown = "what the other site lacks, which its release cannot tell".to_owned();
-        return Ok(Descent {
-            losses: Vec::from_iter((!has_all).then_some(unknown)),
-            ..Descent::default()
-        });
+        None => Holdings::default(),
     };
     let mut descent = compare_items(own, theirs.items);
     if is_newer {
@@ -97,7 +88,7 @@ pub async fn check(job: &mut AccountJob, other: Option<SiteState>) -> Result<Des
     Ok(descent)
 }
 
-async fn ask_for_holdings(job: &mut AccountJob) -> Result<Option<Holdings>> {
+async fn ask_for_holdings(job: &mut AccountJob) -> Result<Holdings> {
     let peer = job.peer().await?;
     let why = match timeout(job.gateway.config.s3.replication.lease / 2, peer.holdings()).await {
         Ok(Ok(holdings)) => return Ok(holdings),

@@ -56,7 +56,7 @@ impl Sent {
         let properties = super::swift_grants::without_record(properties);
         let call = AccountCall::RestrictAccount { buckets: names.clone(), properties };
         if self.account.as_ref() != Some(&call) {
-            peer.call_if_known(call.clone()).await?;
+            peer.offer_restrictions(call.clone()).await?;
             self.account = Some(call);
         }
         let access = ClusterAccess::of_gateway(&job.gateway);
@@ -71,7 +71,8 @@ impl Sent {
             let settings = CurrentSettings::read(&access, container, true).await?;
             let mut message = settings.message;
             message.documents.retain(|kind, _| ACCESS.contains(kind));
-            peer.call_if_known(AccountCall::RestrictBucket(Box::new(message), settings.id)).await?;
+            peer.offer_restrictions(AccountCall::RestrictBucket(Box::new(message), settings.id))
+                .await?;
             self.buckets.insert(name, state);
         }
         Ok(())

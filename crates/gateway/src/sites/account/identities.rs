@@ -167,7 +167,7 @@ pub async fn restrict_fenced(
     let is_restored = fenced.checkpoint < job.mirror.checkpoint;
     let mut changed = BTreeMap::new();
     if is_restored {
-        let theirs = job.peer().await?.holdings().await?.unwrap_or_default().items;
+        let theirs = job.peer().await?.holdings().await?.items;
         let is_shared = |mark: SharedMark| mark.source != SharedMark::UNKNOWN;
         let shared = theirs.into_iter().filter(|state| state.mark.is_some_and(is_shared));
         changed.extend(shared.map(|state| (state.name, None)));
@@ -185,7 +185,7 @@ pub async fn restrict_fenced(
         for (name, _) in batch {
             changes.push(sites.export(&job.mirror, name).await?);
         }
-        job.peer().await?.call_if_known(AccountCall::Restrict(changes)).await?;
+        job.peer().await?.offer_restrictions(AccountCall::Restrict(changes)).await?;
         sent.extend(batch.iter().cloned());
     }
     Ok(())

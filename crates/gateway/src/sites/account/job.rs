@@ -128,14 +128,9 @@ impl AccountJob {
             return Err(Problem(format!("remote {remote}: {message}")));
         }
         Ok(Err(Problem(format!(
-            "remote {remote} rejects the key ({message}): its site needs feature level 13, a remote \
+            "remote {remote} rejects the key ({message}): its site needs a remote \
              with the same key file, and `cairn replication accept --all -a {account} --from REMOTE`"
         ))))
-    }
-
-    /// Whether the cluster has the feature level from which only the source changes an account.
-    pub async fn has_one_writer(&self) -> Result<bool> {
-        Ok(self.client.cluster().features().await?.level >= model::level::ONE_WRITER)
     }
 
     /// Raises the checkpoint before a change is sent, and returns the client that announces it. The other site must have

@@ -47,8 +47,6 @@ pub struct Passes {
     sent_properties: client::Properties,
     /// The suspension that the replica knows of.
     sent_suspension: Option<bool>,
-    /// Whether the account is suspended, and the replica's release cannot follow.
-    is_suspended_alone: bool,
     pub findings: Findings,
     /// When the replica's site is next asked for its report; `None` for the next pass.
     next_report: Option<Instant>,
@@ -108,11 +106,8 @@ impl Passes {
             SharedOutcome::Kept(why) => Some(printable(why)),
             _ => None,
         });
-        let suspension = "the account is suspended only at this site: suspend it at the other too";
-        let suspension = self.is_suspended_alone.then(|| suspension.to_owned());
         let held = self.held.is_waiting.then(|| HELD_RIGHTS.to_owned());
-        let first = held.into_iter().chain(suspension);
-        first
+        held.into_iter()
             .chain(self.bucket_notes.iter().cloned())
             .chain(kept)
             .chain(self.findings.notes.clone())
@@ -223,17 +218,12 @@ impl Passes {
         peer.state(AccountCall::Finish { buckets: self.mirrored.clone(), properties }).await?;
         swift_grants::record(&job.client, &job.mirror.account, &stored, &grants).await?;
         self.with_rules = Some(with_rules);
-        let is_followed =
-            peer.call_if_known(AccountCall::Suspend(details.suspended)).await?.is_some();
+        peer.suspend(details.suspended).await?;
         // After a switch, the suspension is no longer this site's own.
-        if is_followed
-            && self.sent_suspension != Some(details.suspended)
-            && job.has_one_writer().await?
-        {
+        if self.sent_suspension != Some(details.suspended) {
             job.client.sites().follow_suspension(&job.mirror, details.suspended).await?;
         }
-        self.sent_suspension = is_followed.then_some(details.suspended);
-        self.is_suspended_alone = details.suspended && !is_followed;
+        self.sent_suspension = Some(details.suspended);
         self.bucket_problems = problems;
         self.bucket_notes = notes;
         Ok(())

@@ -107,14 +107,7 @@ async fn unreadable_version(
 impl Findings {
     /// Asks the other site about the `mirrored` buckets. Only what works at the source is a problem at the replica.
     pub async fn renew(&mut self, job: &mut AccountJob, mirrored: &[ContainerName]) -> Result<()> {
-        let Some(mut report) = job.peer().await?.inspect().await? else {
-            self.problems.clear();
-            self.notes = vec![
-                "the health of the replica's site is unknown, because its release is older"
-                    .to_owned(),
-            ];
-            return Ok(());
-        };
+        let mut report = job.peer().await?.inspect().await?;
         let account = &job.mirror.account;
         let there = |text: &String| {
             format!("at the replica's site, {}", text.replace(char::is_control, " "))

@@ -52,8 +52,6 @@ pub struct Source {
     pub status: ReplicationStatus,
     /// Identifies the turn's lease.
     pub holder: JobId,
-    /// The bucket's settings, if its replica cannot take them over.
-    pub unsent_settings: std::sync::OnceLock<s3::settings::BucketSettings>,
     /// The versions that the replica has lost, and that cannot be healed. They are sent again once a comparison has queued
     /// their names, so the replica has to trust this site no more than for their first transfer.
     pub lost_without_hash: Mutex<BTreeSet<VersionPosition>>,
@@ -82,7 +80,6 @@ impl Source {
             container,
             status,
             holder,
-            unsent_settings: Default::default(),
             lost_without_hash: Mutex::default(),
             replication,
             transfers,
@@ -158,11 +155,9 @@ impl Source {
         Ok(self.replication.lost(MAX_BATCH).await?)
     }
 
-    /// Adds to what a comparison has checked, if the cluster can store that.
+    /// Adds to what a comparison has checked.
     pub async fn record_data_check(&self, check: model::DataCheck) -> Result<(), JobError> {
-        if self.client.cluster().features().await?.level >= model::level::HEALING {
-            self.replication.record_data_check(self.holder, check).await?;
-        }
+        self.replication.record_data_check(self.holder, check).await?;
         Ok(())
     }
 

@@ -140,8 +140,8 @@ impl<'a> Bucket<'a> {
             last.data_check.filter(|check| check.number == result.number).unwrap_or_default();
         let data_read = check.reads_data && check.versions_read >= result.versions;
         if read_data && !data_read {
-            let why = "the data was not read, because another comparison has replaced this one, or a gateway of \
-                       release 0.3 took part: upgrade the gateways of both sites, and repeat the command";
+            let why = "the data was not read, because another comparison has replaced this one: repeat \
+                       the command";
             return Err(OrderError::Failed(why.to_owned()));
         }
         Ok(BucketVerdict {

@@ -8,7 +8,7 @@ use super::{
 use crate::sites::account::descent::LOSSES;
 use diagnosis::words::format_count;
 use model::{
-    DocumentKind, Frozen, level,
+    DocumentKind, Frozen,
     sites::{AccountMirror, MirrorRole},
 };
 use replication::account::{NOT_ARRIVED, PARTLY_CHANGED};
@@ -98,15 +98,10 @@ impl Account<'_> {
         Ok(Outcome { mirror, steps })
     }
 
-    /// Whether the gateways ask the other site on request, although this one is not the source.
-    async fn can_ask(&self) -> Result<bool> {
-        Ok(self.client.cluster().features().await?.level >= level::ONE_WRITER)
-    }
-
     /// The mirror. Its `refusal` says what this site would lose by following `remote`, as far as that can be asked now.
     async fn read_for_accept(&self, remote: &str, wait: Duration) -> Result<Option<AccountMirror>> {
         let Some(mut mirror) = self.find_mirror().await? else { return Ok(None) };
-        let is_fenced = self.can_ask().await? && mirror.role == MirrorRole::Fenced;
+        let is_fenced = mirror.role == MirrorRole::Fenced;
         if is_fenced {
             self.wait(wait, |now| now.is_settled).await?;
         }
@@ -157,7 +152,7 @@ impl Account<'_> {
     pub async fn failover(&self, args: Failover) -> Result<Outcome> {
         let Failover { plan, is_drill, keeps_drill_changes, wait, clock } = args;
         let mut mirror = self.mirror().await?;
-        if plan && mirror.role == MirrorRole::Replica && self.can_ask().await? {
+        if plan && mirror.role == MirrorRole::Replica {
             // The job then reports another site that is a replica too, and may be newer.
             mirror = self.run_pass(ASK_TIMEOUT).await.unwrap_or(mirror);
         }

@@ -124,7 +124,7 @@ impl<'a> ObjectCopy<'a> {
         }
         let changed = match self.change.changed {
             Some(changed) => changed,
-            // Below feature level 13 the time of a deletion is unknown, also of one that made an older version current.
+            // An entry that release 0.3 has queued lacks the time of a deletion, also of one that made an older version current.
             None if current.is_none() || status.versioning.has_ids() => return false,
             None => self.change.since,
         };

@@ -42,13 +42,11 @@ impl ReplicaWriter<'_> {
         loop {
             let here = self.source.lost().await?;
             let there = self.session.lost().await?;
-            let includes_target = there.is_some();
-            let there = there.unwrap_or_default();
             let count = here.len() + there.len();
             let may_have_more = here.len().max(there.len()) >= MAX_BATCH;
             let remaining = self.heal_all(here, there, deadline).await;
             if !may_have_more || remaining.len() == count {
-                return Ok(Losses { remaining, includes_target });
+                return Ok(Losses { remaining, includes_target: true });
             }
         }
     }
@@ -98,7 +96,7 @@ impl ReplicaWriter<'_> {
         lost.extend(there.into_iter().map(|at| (at, Site::Replica)));
         let heal = |(at, site): (VersionPosition, Site)| async move {
             let is_late = deadline.is_some_and(|deadline| Instant::now() > deadline);
-            if is_late || !self.session.can_heal() {
+            if is_late {
                 return Some(at.name);
             }
             let error = match Box::pin(self.heal_version(&at, site)).await {

@@ -46,6 +46,7 @@ impl Mirror {
                 error.into()
             }
         })?;
+        session.check_release().await?;
         let (peer, checkpoints) = (session.replica(), session.checkpoints());
         source.record_leased(ReplicationStep::Opened { peer, checkpoints }).await?;
         let held_until = Mutex::new(settings::send(&source, &session, false).await?);
@@ -101,9 +102,6 @@ impl Target for Mirror {
         &'a self,
         versions: &'a [&'a model::VersionDetails],
     ) -> BoxFuture<'a, Result<Option<Vec<model::ObjectName>>, JobError>> {
-        if !self.session.can_heal() {
-            return async { Ok(None) }.boxed();
-        }
         self.writer().read_data(versions).map_ok(Some).boxed()
     }
 

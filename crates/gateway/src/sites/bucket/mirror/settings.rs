@@ -3,29 +3,17 @@
 use crate::{
     objects::cluster_access::ClusterAccess,
     sites::{
-        bucket::target::{JobError, SendError, Source},
+        bucket::target::{JobError, Source},
         source_settings::CurrentSettings,
     },
 };
 use model::{
-    FailureReason, ReplicationMode, level,
+    FailureReason, ReplicationMode,
     sites::{AccountMirror, BucketChange, account_remote},
 };
 use provider::api::ApiClient;
-use replication::{Entry, ErrorKind, HELD_SETTINGS, Session, wire::LACKS_POLICY};
-use s3::{
-    access::acl,
-    settings::{
-        BucketSettings,
-        mirror::{self, account::Restriction},
-    },
-};
-
-const OLD_REPLICA: &str = "the replica cannot take over the policy, the public access block, the \
-    object ownership or the default encryption: upgrade its site, or set them there";
-
-const NOT_FENCED: &str = "this bucket is not fenced, because the target's site is too old to say \
-    whether it has taken over: if it has, freeze this bucket";
+use replication::{HELD_SETTINGS, Session, wire::LACKS_POLICY};
+use s3::settings::mirror::{self, account::Restriction};
 
 /// Has the replica take over the settings. A later change of them ends the turn.
 ///
@@ -40,14 +28,13 @@ pub async fn send(
     let container = source.client.show_container(&source.account, &source.container).await?;
     let access = ClusterAccess::of_gateway(&source.gateway);
     let unreadable = |why: String| JobError::retry(FailureReason::Unreadable, &why);
-    let CurrentSettings { message, parsed: settings, id } =
+    let CurrentSettings { message, id, .. } =
         match CurrentSettings::read(&access, container, is_whole).await {
             Err(error) if error.kind() == client::ErrorKind::Invalid => {
                 return Err(unreadable(error.to_string()));
             }
             current => current?,
         };
-    let is_restricted = !message.documents.is_empty();
     let mut sent_ids =
         is_whole.then(|| mirror::account::sent_ids(&message)).transpose().map_err(unreadable)?;
     let policy = message.container.as_ref().and_then(|record| record.policy.clone());
@@ -65,14 +52,7 @@ pub async fn send(
     let status = source.leased_status().await?;
     let is_new_replica = status.peer != Some(session.replica());
     let is_behind = !has_caught_up && (is_new_replica || status.behind_since.is_some());
-    let warnings = match session.configure(message, is_behind).await {
-        Ok(warnings) => AccountMirror::bounded(warnings),
-        Err(error) if error.kind == ErrorKind::Rejected && !is_whole => {
-            source.unsent_settings.get_or_init(|| settings);
-            Vec::from_iter(is_restricted.then(|| OLD_REPLICA.to_owned()))
-        }
-        Err(error) => return Err(error.into()),
-    };
+    let warnings = AccountMirror::bounded(session.configure(message, is_behind).await?);
     // After a switch, these restrictions are no longer this site's own.
     if let Some(ids) = &mut sent_ids {
         ids.insert(id);
@@ -93,40 +73,14 @@ pub async fn send(
     Ok(is_held.then_some(status.date))
 }
 
-/// Rejects a version whose ACL or owner has no effect at the source, but might have one at the replica.
-pub fn check_grants(source: &Source, entry: Option<&Entry>) -> Result<(), SendError> {
-    let Some((settings, entry)) = source.unsent_settings.get().zip(entry) else { return Ok(()) };
-    if !has_blocked_grants(settings, entry) {
-        return Ok(());
-    }
-    let message = "the source blocks the object's ACL, and the replica cannot take that setting \
-                   over: upgrade its site, or remove the ACL";
-    Err(SendError::failed(FailureReason::Unsupported, message))
-}
-
-fn has_blocked_grants(settings: &BucketSettings, entry: &Entry) -> bool {
-    if !settings.uses_acls() {
-        return entry.grants.is_some() || entry.owner.is_some();
-    }
-    settings.public_access_block().ignore_acls
-        && entry.grants.as_deref().is_some_and(acl::is_public)
-}
-
 /// Fences the source if its own replica was promoted for more than a drill. An account's job fences a whole account.
 pub async fn fence_if_replaced(source: &Source, api: ApiClient) -> Result<(), JobError> {
     let status = source.leased_status().await?;
     let is_single_mirror = status.mode == Some(ReplicationMode::Mirror)
         && account_remote(&status.rule.remote).is_none();
     let (Some(replica), true) = (status.peer, is_single_mirror) else { return Ok(()) };
-    match Session::replaced(api, &status.rule.bucket, status.identity, replica).await {
-        Ok(false) => return Ok(()),
-        Ok(true) => {}
-        // The target may be in a drill, or have a plain bucket of that name.
-        Err(error) if error.kind == ErrorKind::Rejected => {
-            let warnings = vec![NOT_FENCED.to_owned()];
-            return change(source, BucketChange::Report { warnings, shared_denies: None }).await;
-        }
-        Err(error) => return Err(error.into()),
+    if !Session::replaced(api, &status.rule.bucket, status.identity, replica).await? {
+        return Ok(());
     }
     tracing::warn!("the replica was promoted, so this bucket takes no more writes");
     change(source, BucketChange::Fence { rule: Some(status.revision) }).await
@@ -144,9 +98,7 @@ pub async fn unfence_if_followed(source: &Source, session: &Session) -> Result<(
 }
 
 async fn change(source: &Source, change: BucketChange) -> Result<(), JobError> {
-    if source.client.cluster().features().await?.level >= level::SITES {
-        let replication = source.client.replication(&source.account, &source.container);
-        replication.change_site(None, &change).await?;
-    }
+    let replication = source.client.replication(&source.account, &source.container);
+    replication.change_site(None, &change).await?;
     Ok(())
 }

@@ -1,6 +1,5 @@
 //! Applying planned changes at the replica, with the bytes as the source stores them.
 
-use super::settings;
 use crate::sites::bucket::target::{JobError, SendError, Source};
 use client::OpenObject;
 use futures::{StreamExt, TryStreamExt, future::join_all, stream};
@@ -86,10 +85,6 @@ impl ReplicaWriter<'_> {
             }
             let change = &step.change;
             if failures.has_stopped(&change.name) {
-                continue;
-            }
-            if let Err(error) = settings::check_grants(self.source, change.entry()) {
-                failures.add(&change.name, change.sets_current(), error)?;
                 continue;
             }
             if let Some(entry) = change.needs_data().filter(|_| step.is_large()) {
@@ -178,7 +173,6 @@ impl ReplicaWriter<'_> {
         let mut key = Box::pin(key).await;
         if let Ok(Some(TransferKey::Managed { key: secret, is_kms: true })) = key
             && let Some(sealed) = &step.key
-            && self.session.can_heal()
         {
             key =
                 Box::pin(gateway.name_kms_key(account, container, sealed, secret)).await.map(Some);
