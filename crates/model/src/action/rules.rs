@@ -77,8 +77,6 @@ pub enum NativeRule {
 pub enum Spelling {
     /// Any policy.
     Known,
-    /// Policies from MinIO, which releases without IAM reject.
-    OfMinio,
     /// Only a wildcard matches the action.
     Unlisted,
 }
@@ -163,10 +161,6 @@ impl Rules {
 
     pub(super) const fn swift(self, method: &'static str) -> Self {
         Self { swift_method: Some(method), ..self }
-    }
-
-    pub(super) const fn of_minio(self) -> Self {
-        Self { spelling: Spelling::OfMinio, ..self }
     }
 
     pub(super) const fn unlisted(self) -> Self {

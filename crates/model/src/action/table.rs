@@ -161,13 +161,13 @@ actions! {
     UntagResource "s3:UntagResource" s3(Other, Bucket, ADMIN);
 
     // MinIO's own actions. No request has them.
-    DeleteBucketCors "s3:DeleteBucketCors" s3(Delete, Bucket, ADMIN).of_minio();
-    ForceDeleteBucket "s3:ForceDeleteBucket" s3(Other, Bucket, ADMIN).of_minio();
-    HeadBucket "s3:HeadBucket" s3(Other, Bucket, ADMIN).of_minio();
-    ListenBucketNotification "s3:ListenBucketNotification" s3(Read, Bucket, READER).of_minio();
-    ListenNotification "s3:ListenNotification" s3(Read, Bucket, READER).of_minio();
-    PutObjectFanOut "s3:PutObjectFanOut" s3(Put, Object, ADMIN).of_minio();
-    ResetBucketReplicationState "s3:ResetBucketReplicationState" s3(Other, Bucket, ADMIN).of_minio();
+    DeleteBucketCors "s3:DeleteBucketCors" s3(Delete, Bucket, ADMIN);
+    ForceDeleteBucket "s3:ForceDeleteBucket" s3(Other, Bucket, ADMIN);
+    HeadBucket "s3:HeadBucket" s3(Other, Bucket, ADMIN);
+    ListenBucketNotification "s3:ListenBucketNotification" s3(Read, Bucket, READER);
+    ListenNotification "s3:ListenNotification" s3(Read, Bucket, READER);
+    PutObjectFanOut "s3:PutObjectFanOut" s3(Put, Object, ADMIN);
+    ResetBucketReplicationState "s3:ResetBucketReplicationState" s3(Other, Bucket, ADMIN);
 
     // Cairn's own actions. Only a base role grants them, and a policy can only deny them.
     CairnChangePolicies "cairn:ChangePolicies" cairn(Object);

@@ -235,9 +235,7 @@ impl<'a> Planner<'a, '_> {
         if let S3BucketConfig::Lifecycle(rules) = &config.parsed {
             let mut policies = self.state.storage_policies.clone();
             policies.retain(|policy| !self.state.forbidden_policies.contains(policy));
-            rules
-                .check_transitions(&policies, model::level::HIGHEST)
-                .map_err(|error| anyhow!(error.message))?;
+            rules.check_transitions(&policies).map_err(|error| anyhow!(error.message))?;
         }
         let (kind, container) = (config.parsed.kind(), observed.container.as_ref());
         let change = BucketChange::Config(kind, config.stored.clone());
