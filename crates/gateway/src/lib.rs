@@ -53,7 +53,7 @@ pub use objects::{
     bucket::{check_no_archive, unworkable_rules},
     gateway::Gateway,
     internal_metadata, resolve,
-    shared::level::{NotReadyError, query_level},
+    shared::level::NotReadyError,
 };
 pub use serve::{ListenerKind, serve, serve_tcp};
 pub use sites::{orders, replica::unsent};

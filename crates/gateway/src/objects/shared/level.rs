@@ -89,7 +89,7 @@ impl FeatureLevelCheck {
 
 /// Queries the cluster's feature level: the highest that a replica of the directory reports.
 #[boxed]
-pub async fn query_level(client: &Client) -> Result<u32, Error> {
+async fn query_level(client: &Client) -> Result<u32, Error> {
     let reports = client.cluster().status().await?;
     let nodes = reports.into_iter().filter_map(|report| report.status.ok());
     let replicas = nodes.flat_map(|node| node.replicas);
