@@ -57,8 +57,6 @@ pub struct HeartbeatReply {
     pub scrub: WorkerSetting,
     /// The sleeping volumes that a proof waits for.
     pub wake: Vec<VolumeId>,
-    /// Whether every metadata node wakes disks for its proofs.
-    pub wakes_disks: bool,
     /// What the volumes are to remember of the partitions' logs from now on.
     pub to_remember: Vec<CommittedEntry>,
     /// Whether a log lacks an entry that the volumes remember.
@@ -392,7 +390,6 @@ impl HeartbeatSender {
                 volume.id().is_some_and(|id| reply.acknowledged.contains(&(id, *name)))
             };
             volume.state.lock().damaged.retain(|name| !is_acknowledged(name));
-            volume.activity.allow_sleep(reply.wakes_disks, volume.path());
             if volume.id().is_some_and(|id| reply.wake.contains(&id)) {
                 volume.activity.note_use();
             }

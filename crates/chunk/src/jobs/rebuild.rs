@@ -149,8 +149,7 @@ impl Rebuilder {
     /// Whether a local chunk may be cloned. A writer's capability can store any bytes under another write id, with
     /// valid checksums.
     fn is_trusted(&self, spec: &RebuildSpec, name: &ChunkName) -> bool {
-        let Some(write) = spec.origin_write else { return true };
-        let is_of_origin = name.blob == spec.origin && name.write == write;
+        let is_of_origin = name.blob == spec.origin && name.write == spec.origin_write;
         is_of_origin || self.rebuilt.lock().contains(name)
     }
 

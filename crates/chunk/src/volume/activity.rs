@@ -2,7 +2,6 @@
 
 use parking_lot::Mutex;
 use std::{
-    path::Path,
     sync::atomic::{AtomicBool, Ordering::Relaxed},
     time::Duration,
 };
@@ -17,8 +16,6 @@ pub(crate) struct Activity {
     sleep_after: Option<Duration>,
     last_use: Mutex<Instant>,
     is_asleep: AtomicBool,
-    /// What the metadata nodes last said; `None` before their first response.
-    is_sleep_allowed: Mutex<Option<bool>>,
 }
 
 impl Activity {
@@ -27,7 +24,6 @@ impl Activity {
             sleep_after,
             last_use: Mutex::new(Instant::now()),
             is_asleep: AtomicBool::new(false),
-            is_sleep_allowed: Mutex::new(None),
         }
     }
 
@@ -44,22 +40,9 @@ impl Activity {
         self.sleep_after.is_some()
     }
 
-    /// Metadata nodes of older releases wake no disk, so their proofs would count a sleeping one unchecked.
-    pub(crate) fn allow_sleep(&self, is_allowed: bool, volume: &Path) {
-        let previous = self.is_sleep_allowed.lock().replace(is_allowed);
-        if self.may_sleep() && !is_allowed && previous != Some(false) {
-            tracing::warn!(
-                path = %volume.display(),
-                "the disk stays awake despite disk_sleep_after: upgrade the metadata nodes, and run \
-                 `cairn cluster upgrade`"
-            );
-        }
-    }
-
     /// Whether the volume has been unused for so long that no check may touch its disk.
     pub(crate) fn should_sleep(&self) -> bool {
-        *self.is_sleep_allowed.lock() == Some(true)
-            && self.sleep_after.is_some_and(|time| self.last_use.lock().elapsed() >= time)
+        self.sleep_after.is_some_and(|time| self.last_use.lock().elapsed() >= time)
     }
 
     /// Whether checks were left out, and have not been repeated yet. This is also true while the disk spins up.
@@ -69,20 +52,5 @@ impl Activity {
 
     pub(crate) fn set_asleep(&self, is_asleep: bool) {
         self.is_asleep.store(is_asleep, Relaxed);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_disk_sleeps_only_while_the_metadata_nodes_would_wake_it() {
-        let activity = Activity::new(Some(Duration::ZERO));
-        assert!(!activity.should_sleep());
-        for is_allowed in [false, true, false] {
-            activity.allow_sleep(is_allowed, Path::new("/disks/a"));
-            assert_eq!(activity.should_sleep(), is_allowed);
-        }
     }
 }

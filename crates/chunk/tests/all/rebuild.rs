@@ -332,7 +332,9 @@ async fn rebuilds_are_idempotent_and_clone_a_local_replica() {
     // The spare volume holds the origin's chunk, of which the lost chunk was a copy.
     let origin = &encode(fixture.method, fixture.length, ORIGIN)[1];
     fixture.put(fixture.spare_volume(), &origin.0, origin.1.clone()).await;
-    let clone = fixture.rebuild(fixture.request(1, 5, 0)).await.unwrap();
+    let origin_write = Some(origin.0.write.0);
+    let of_origin = v1::RebuildChunkRequest { origin_write, ..fixture.request(1, 5, 0) };
+    let clone = fixture.rebuild(of_origin).await.unwrap();
     assert_eq!(clone.read, 0);
     fixture.assert_rebuilt(1, 5);
     // A damaged chunk under the target name is not replaced.

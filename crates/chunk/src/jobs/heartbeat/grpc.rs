@@ -291,16 +291,9 @@ impl DirectoryApi for DirectoryConnection {
             drive: Some(registration.drive.into()),
             kind: Some(registration.kind.into()),
         };
-        let has_class = request.kind.as_ref().is_some_and(|kind| !kind.class.is_empty());
         let register = |mut node: DirectoryClient<Connection>| {
             let request = request.clone();
-            async move {
-                if has_class {
-                    node.register_volume_kind(request).await
-                } else {
-                    node.register_volume(request).await
-                }
-            }
+            async move { node.register_volume(request).await }
         };
         // Only heartbeat responses carry the generation, and unregistered volumes send no heartbeats. So a registration
         // that fails sends one. It does not wait for its failure: a dead address makes each of the two calls take
@@ -362,7 +355,7 @@ impl DirectoryApi for DirectoryConnection {
         let mut deadline = Instant::now() + CALL_TIMEOUT;
         // A lagging node may not know a registration yet, so the response with the newest map wins.
         let mut newest: Option<(String, v1::HeartbeatResponse)> = None;
-        // Nodes that just started, or run an older release, do not know the time.
+        // Nodes that just started do not know the time.
         let mut time = 0;
         // Each node acknowledges damage for the partitions that it leads.
         let mut acknowledged = Vec::new();
@@ -414,7 +407,6 @@ impl DirectoryApi for DirectoryConnection {
             acknowledged,
             scrub,
             wake,
-            wakes_disks: newest.wakes_disks,
             to_remember,
             is_rolled_back,
         })

@@ -14,8 +14,8 @@ pub struct RebuildSpec {
     pub name: ChunkName,
     /// The blob under which the data was first written.
     pub origin: BlobId,
-    /// The write id of the origin's committed chunk at this position. `None` from older releases.
-    pub origin_write: Option<WriteId>,
+    /// The write id of the origin's committed chunk at this position, or 0 if it is on another volume.
+    pub origin_write: WriteId,
     /// How the stripes were encoded.
     pub method: Method,
     /// The metachunk's length in bytes.
@@ -91,7 +91,7 @@ impl TryFrom<v1::RebuildChunkRequest> for RebuildSpec {
         Ok(Self {
             volume: VolumeId(message.volume),
             origin: BlobId::try_from(&message.origin[..])?,
-            origin_write: message.origin_write.map(WriteId),
+            origin_write: WriteId(message.origin_write.unwrap_or(0)),
             sources: message.sources.into_iter().map(&mut source).collect::<Result<_, _>>()?,
             deadline: Duration::from_millis(message.deadline),
             name,
