@@ -288,8 +288,6 @@ pub enum Warning {
     LogTimeAhead {
         /// The largest lead of a partition.
         seconds: u64,
-        /// Whether new objects get the clock's date nevertheless, as they do from feature level 13 on.
-        dates_follow_clock: bool,
     },
     /// The clock has skipped time, in a downtime or a jump, and nobody has confirmed that it is right.
     #[non_exhaustive]
@@ -423,11 +421,10 @@ impl Warning {
         "events_behind",
     ];
 
-    /// The warning about a log time that is this many microseconds ahead at a feature level, unless that is little.
-    pub fn of_log_time(ahead: u64, feature_level: u32) -> Option<Self> {
+    /// The warning about a log time that is this many microseconds ahead, unless that is little.
+    pub fn of_log_time(ahead: u64) -> Option<Self> {
         let seconds = ahead / 1_000_000;
-        let dates_follow_clock = feature_level >= model::level::DATES;
-        (seconds >= 60).then_some(Self::LogTimeAhead { seconds, dates_follow_clock })
+        (seconds >= 60).then_some(Self::LogTimeAhead { seconds })
     }
 
     /// The warning about unconfirmed steps of the clock, if they delay anything.

@@ -195,7 +195,6 @@ impl Cluster {
     /// logs of the nodes that responded to this client's survey.
     #[boxed]
     pub async fn access_warnings(&self, survey: &Survey) -> Vec<Warning> {
-        let features = self.cached_features();
         let mut warnings = Vec::from_iter(survey.min_parity_warning());
         let mut vaults = BTreeMap::new();
         let mut log_time_ahead = 0;
@@ -221,7 +220,7 @@ impl Cluster {
         }
         warnings.extend(workers.into_list().iter().filter_map(GatewayWorker::warning));
         warnings.extend(vaults.into_values().filter_map(VaultStatus::warning));
-        warnings.extend(Warning::of_log_time(log_time_ahead, features.level));
+        warnings.extend(Warning::of_log_time(log_time_ahead));
         // The listing fails without a leader, which the survey reports.
         let metadata = Arc::new(self.metadata.until(self.status_deadline()));
         if let Ok(clock) = super::clock::fetch(&metadata).await {

@@ -126,7 +126,7 @@ impl SafetyReport {
                     | Warning::MetadataCopies { .. }
                     | Warning::SecretShares { .. }
                     | Warning::NoMinParity { .. }
-                    | Warning::LogTimeAhead { dates_follow_clock: true, .. }
+                    | Warning::LogTimeAhead { .. }
             )
         };
         self.warnings

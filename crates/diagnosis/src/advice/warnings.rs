@@ -118,13 +118,10 @@ impl Warning {
                     format!("if the hardware stays, run {}", set_command(policy, *failures)),
                 )
             }
-            Self::LogTimeAhead { seconds, dates_follow_clock } => {
+            Self::LogTimeAhead { seconds } => {
                 let lead = format!("log time is {} ahead of the clock", format_duration(*seconds));
-                let (effect, step) = match dates_follow_clock {
-                    true => ("objects that were written before the clock went back keep their dates", "nothing needs to be done"),
-                    false => ("new objects are dated ahead too", "run `cairn cluster upgrade`"),
-                };
-                note("clock", format!("{lead}: {effect}"), format!("check the clock; if it is right, {step}"))
+                let effect = "objects that were written before the clock went back keep their dates";
+                note("clock", format!("{lead}: {effect}"), "check the clock; if it is right, nothing needs to be done".to_owned())
             }
             Self::ClockUnconfirmed { seconds } => note(
                 "clock",

@@ -237,13 +237,6 @@ impl Survey {
     }
 
     fn check_ready_for_goals(&self) -> Result<(), Error> {
-        let level = model::level::REENCODING;
-        if crate::leaders(&self.nodes).values().any(|(_, replica)| replica.level < level) {
-            return Err(Error::unavailable(format!(
-                "a redundancy goal needs feature level {level}: install this release on every metadata \
-                 node, then run `cairn cluster upgrade`"
-            )));
-        }
         let message =
             "the redundancy scan has not finished yet: try again, or see `cairn cluster health`";
         if self.uncounted() > 0 { Err(Error::unavailable(message)) } else { Ok(()) }

@@ -45,9 +45,6 @@ pub(super) fn cluster(hosts: u32, disks: u32) -> Survey {
     let partitions = map.partitions.iter().map(report).collect();
     let mut survey = Survey::new(Arc::new(map), vec![Upkeep { partitions, ..Default::default() }]);
     survey.nodes = nodes();
-    for replica in survey.nodes.iter_mut().flat_map(|node| &mut node.replicas) {
-        replica.level = model::level::REENCODING;
-    }
     survey
 }
 
@@ -193,7 +190,7 @@ fn refusal_names_what_is_missing_and_a_goal_that_is_accepted() {
 }
 
 #[test]
-fn shared_devices_providers_and_old_levels_are_refused() {
+fn shared_devices_and_providers_are_refused() {
     let mut survey = cluster(3, 2);
     for volume in &mut map_of(&mut survey).volumes {
         volume.standing.drive = Some(Drive { device: "8:0".into(), ..Default::default() });
@@ -204,8 +201,6 @@ fn shared_devices_providers_and_old_levels_are_refused() {
     plan(&survey, 1, 0).unwrap();
     map_of(&mut survey).volumes.iter_mut().for_each(|volume| volume.standing.kind.remote = true);
     assert!(plan(&survey, 1, 0).unwrap_err().message.contains("provider"));
-    survey.nodes[0].replicas[1].level = 11;
-    assert!(plan(&survey, 1, 0).unwrap_err().message.contains("cairn cluster upgrade"));
 }
 
 #[test]

@@ -130,9 +130,6 @@ fn a_machine_without_volumes_is_found_by_the_name_that_its_node_reports() {
 fn a_goal_plan_omits_only_a_set_that_is_sure_to_leave() {
     let mut survey = survey(6, [A, A, B], &[]);
     survey.partitions = super::goals::cluster(6, 1).partitions;
-    for replica in survey.nodes.iter_mut().flat_map(|node| &mut node.replicas) {
-        replica.level = model::level::REENCODING;
-    }
     // Hosts 4 to 6, and the nodes of the second set, are behind one name.
     let on_host = |id: u32| Volume {
         address: if id <= 3 { format!("10.0.1.{id}:7000") } else { format!("proxy:700{id}") },

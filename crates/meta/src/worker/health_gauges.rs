@@ -92,7 +92,7 @@ async fn assess(node: &Node) -> Result<(Health, Vec<Warning>), Error> {
     survey.problems = known_problems(&node.status_with_queued_chunks().await?, &survey.map);
     let health = survey.health();
     let mut warnings = survey.warnings(&health);
-    warnings.extend(Warning::of_log_time(node.log_time_ahead(), node.directory().feature_level()));
+    warnings.extend(Warning::of_log_time(node.log_time_ahead()));
     let steps = node.directory().clock_steps(node.now()).unwrap_or_default();
     warnings.extend(Warning::of_clock_steps(&steps));
     warnings.extend(node.copies.status().and_then(|copies| copies.problem()));
