@@ -33,7 +33,7 @@ pub use schedule::BackupSchedule;
 
 use crate::{
     Error,
-    consensus::raft::{self, EachPair, SnapshotEncoder, SnapshotFormat},
+    consensus::raft::{self, EachPair, SnapshotEncoder},
 };
 use disk::{Disk, File, OpenMode};
 use model::{ClusterId, PartitionId, level};
@@ -92,7 +92,7 @@ impl BackupHeader {
 /// The encoder for one partition's snapshot. The snapshot's header omits the log position and the membership, because a
 /// restore gives every partition a new log.
 fn encoder() -> io::Result<SnapshotEncoder> {
-    SnapshotEncoder::new(SnapshotFormat::Compressed, &Default::default())
+    SnapshotEncoder::new(&Default::default())
 }
 
 /// A backup that passed verification.

@@ -15,7 +15,7 @@ use super::{
     TypeConfig,
     changed_keys::ChangedKeys,
     names_replica, sequence,
-    snapshot::{self, IncrementalSource, Meta, SnapshotFormat},
+    snapshot::{self, IncrementalSource, Meta},
 };
 use crate::{
     LogEvent,
@@ -25,7 +25,7 @@ use disk::Disk;
 use entry_write::{AppliedEntry, EntryWrite, apply_all, decode_all};
 use futures::{Stream, TryStreamExt};
 use kvstore::{Change, Pairs, Store, SyncNeed};
-use model::{PartitionId, level};
+use model::PartitionId;
 use openraft::{
     EntryPayload, RaftLogReader, RaftSnapshotBuilder,
     storage::{EntryResponder, RaftLogStorage, RaftStateMachine},
@@ -503,18 +503,14 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
 
     async fn get_snapshot_builder(&mut self) -> SnapshotWriter {
         let last_log_id = self.applied;
-        let level = self.applied_state.level();
         // Once a store is large, it records its changed keys, and its snapshots are incremental.
-        if level >= level::INCREMENTAL_SNAPSHOTS && self.store.size() >= self.large_bytes {
+        if self.store.size() >= self.large_bytes {
             let since = last_log_id.map_or(0, |id| id.index);
             self.changed_keys.get_or_insert(ChangedKeys { since });
         }
         let source = match self.changed_keys {
             Some(keys) => SnapshotSource::Incremental(IncrementalSource::of(&*self.store, keys)),
-            None => SnapshotSource::Full(
-                SnapshotFormat::at_level(level),
-                self.store.scan(Unbounded, Unbounded),
-            ),
+            None => SnapshotSource::Full(self.store.scan(Unbounded, Unbounded)),
         };
         SnapshotWriter {
             disk: self.disk.clone(),
@@ -568,7 +564,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
 }
 
 enum SnapshotSource {
-    Full(SnapshotFormat, Pairs<'static>),
+    Full(Pairs<'static>),
     Incremental(IncrementalSource),
 }
 
@@ -593,7 +589,7 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotWriter {
             return Err(io::Error::other("a snapshot builder can be used only once"));
         };
         let write = move || match source {
-            SnapshotSource::Full(format, pairs) => snapshots.write(format, &meta, pairs),
+            SnapshotSource::Full(pairs) => snapshots.write(&meta, pairs),
             SnapshotSource::Incremental(source) => snapshots.write_incremental(&meta, source),
         };
         match disk::offload(&*self.disk, write).await {

@@ -20,8 +20,7 @@ pub use pipeline::await_previous_entries;
 pub use restore::create_group;
 pub use runtime::with_seed;
 pub use snapshot::{
-    EachPair, SnapshotDir, SnapshotEncoder, SnapshotFile, SnapshotFormat, as_changes, fill_store,
-    scan_at,
+    EachPair, SnapshotDir, SnapshotEncoder, SnapshotFile, as_changes, fill_store, scan_at,
 };
 
 use bytes::Bytes;

@@ -1,12 +1,9 @@
 //! Creates a single-member Raft group from a state that has no log, for a restore.
 
 use super::{
-    LogStore, Membership, SnapshotDir, Vote, log_id,
-    machine::raft_records,
-    snapshot::{Meta, SnapshotFormat},
+    LogStore, Membership, SnapshotDir, Vote, log_id, machine::raft_records, snapshot::Meta,
 };
 use kvstore::Store;
-use model::level;
 use openraft::{BasicNode, storage::RaftLogStorage};
 use std::{collections::BTreeMap, io, ops::Bound::Unbounded};
 
@@ -29,11 +26,7 @@ pub async fn create_group(
     let driver_records = raft_records(Some(last), &last_membership)?;
     store.write(driver_records).and_then(|()| store.sync()).map_err(io::Error::other)?;
     let meta = Meta { last_log_id: Some(last), last_membership };
-    snapshots.write(
-        SnapshotFormat::at_level(level::HIGHEST),
-        &meta,
-        store.scan(Unbounded, Unbounded),
-    )?;
+    snapshots.write(&meta, store.scan(Unbounded, Unbounded))?;
     snapshots.copy_newest()?;
     log.purge(last).await?;
     // The vote needs the snapshot's term: openraft never commits an entry with an earlier term than its snapshot.

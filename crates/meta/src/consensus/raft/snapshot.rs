@@ -31,7 +31,7 @@ mod incremental;
 mod tests;
 mod verification;
 
-pub use format::{EachPair, SnapshotEncoder, SnapshotFormat, as_changes, scan_at};
+pub use format::{EachPair, SnapshotEncoder, as_changes, scan_at};
 pub use incremental::IncrementalSource;
 
 /// Bytes of a snapshot that are copied at a time.
@@ -308,14 +308,9 @@ impl SnapshotDir {
     }
 
     /// Writes a snapshot of `pairs`, verifies it by reading it back, and retains it.
-    pub fn write(
-        &self,
-        format: SnapshotFormat,
-        meta: &Meta,
-        pairs: Pairs<'_>,
-    ) -> io::Result<SnapshotFile> {
+    pub fn write(&self, meta: &Meta, pairs: Pairs<'_>) -> io::Result<SnapshotFile> {
         let target = self.temporary("written")?;
-        SnapshotEncoder::new(format, meta)?.write(&*target.file, 0, as_changes(pairs))?;
+        SnapshotEncoder::new(meta)?.write(&*target.file, 0, as_changes(pairs))?;
         let retained = self.verify_and_retain(target, meta)?;
         let _writing = self.write_lock.lock();
         self.remove_unused_bases().map(|()| retained)

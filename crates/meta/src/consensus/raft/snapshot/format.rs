@@ -15,7 +15,6 @@
 use super::Meta;
 use disk::File;
 use kvstore::{Change, Pair};
-use model::level;
 use serde::{Deserialize, Serialize};
 use std::io::{self, IoSlice};
 
@@ -56,7 +55,7 @@ pub struct BaseInfo {
 /// The versions of the format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SnapshotFormat {
-    /// `CAIRNSP1`.
+    /// `CAIRNSP1`. It is only read, from older stores.
     Plain,
     /// `CAIRNSP2`.
     Compressed,
@@ -65,11 +64,6 @@ pub enum SnapshotFormat {
 }
 
 impl SnapshotFormat {
-    /// The newest format without a base that all replicas at a feature level can read.
-    pub fn at_level(level: u32) -> Self {
-        if level >= level::SMALL_OBJECTS { Self::Compressed } else { Self::Plain }
-    }
-
     fn magic(self) -> &'static [u8; 8] {
         match self {
             Self::Plain => b"CAIRNSP1",
@@ -97,7 +91,6 @@ pub fn pad(file: &dyn File, end: u64) -> io::Result<u64> {
 
 /// Encodes a section, one block at a time.
 pub struct SnapshotEncoder {
-    format: SnapshotFormat,
     /// The bytes that precede the next block: at first the magic and the header, then none. `None` after the last
     /// block.
     pending: Option<Vec<u8>>,
@@ -106,8 +99,8 @@ pub struct SnapshotEncoder {
 
 impl SnapshotEncoder {
     /// Starts a snapshot that has no base.
-    pub fn new(format: SnapshotFormat, meta: &Meta) -> io::Result<Self> {
-        Self::with_header(format, meta)
+    pub fn new(meta: &Meta) -> io::Result<Self> {
+        Self::with_header(SnapshotFormat::Compressed, meta)
     }
 
     /// Starts a section that builds on `base`.
@@ -119,7 +112,7 @@ impl SnapshotEncoder {
         let header = postcard::to_vec(header).map_err(io::Error::other)?;
         let pending =
             Some([format.magic(), &(header.len() as u32).to_le_bytes()[..], &header].concat());
-        Ok(Self { format, pending, hash: blake3::Hasher::new() })
+        Ok(Self { pending, hash: blake3::Hasher::new() })
     }
 
     /// Writes the whole section at `offset`. Returns its end and its hash.
@@ -147,9 +140,7 @@ impl SnapshotEncoder {
         let Some(mut bytes) = self.pending.take() else { return Ok(None) };
         let pairs = next_pairs(changes)?;
         let is_last = pairs.is_empty();
-        let is_compressed = !is_last && self.format != SnapshotFormat::Plain;
-        let block =
-            if is_compressed { lz4_flex::block::compress_prepend_size(&pairs) } else { pairs };
+        let block = if is_last { pairs } else { lz4_flex::block::compress_prepend_size(&pairs) };
         bytes.extend((block.len() as u32).to_le_bytes());
         bytes.extend(crc32fast::hash(&block).to_le_bytes());
         bytes.extend(block);

@@ -8,8 +8,8 @@
 //! the two retained snapshots never share a file, and an interrupted append leaves both intact.
 
 use super::{
-    Meta, RETAINED, SnapshotDir, SnapshotFile, SnapshotFormat,
-    format::{self, BaseInfo, SnapshotEncoder, damaged},
+    Meta, RETAINED, SnapshotDir, SnapshotFile,
+    format::{self, BaseInfo, SnapshotEncoder, SnapshotFormat, damaged},
     index_in,
 };
 use crate::consensus::raft::changed_keys::{ChangedKeys, changes_after, is_in_base};

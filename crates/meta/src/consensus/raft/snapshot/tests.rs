@@ -3,7 +3,6 @@
 use super::*;
 use disk::OsDisk;
 use kvstore::MemoryStore;
-use model::level;
 use std::ops::Bound::Unbounded;
 
 /// A file that records the operations on it.
@@ -56,6 +55,30 @@ impl File for RecordingFile {
     }
 }
 
+fn pairs() -> impl Iterator<Item = (Vec<u8>, Vec<u8>)> {
+    (1..100).map(|n| (vec![n], vec![n; 1000]))
+}
+
+/// The bytes of a snapshot of [`pairs`] in the format `CAIRNSP1`.
+fn plain_snapshot(meta: &Meta) -> Vec<u8> {
+    let length = |bytes: &[u8]| (bytes.len() as u32).to_le_bytes();
+    let header = postcard::to_vec(meta).unwrap();
+    let mut block = Vec::new();
+    for part in pairs().flat_map(|(key, value)| [key, value]) {
+        block.extend(length(&part));
+        block.extend(part);
+    }
+    let mut bytes = [&b"CAIRNSP1"[..], &length(&header), &header].concat();
+    for block in [block, Vec::new()] {
+        bytes.extend(length(&block));
+        bytes.extend(crc32fast::hash(&block).to_le_bytes());
+        bytes.extend(block);
+    }
+    let hash = blake3::hash(&bytes);
+    bytes.extend(hash.as_bytes());
+    bytes
+}
+
 /// A directory with one snapshot, of index 7.
 fn with_snapshot() -> (tempfile::TempDir, SnapshotDir, Meta, SnapshotFile) {
     let dir = tempfile::tempdir().unwrap();
@@ -63,9 +86,8 @@ fn with_snapshot() -> (tempfile::TempDir, SnapshotDir, Meta, SnapshotFile) {
     let last_log_id = Some(crate::consensus::raft::log_id(1, 1, 7));
     let meta = Meta { last_log_id, last_membership: Default::default() };
     let store = MemoryStore::default();
-    store.write((1..100).map(|n| (vec![n], Some(vec![n; 1000]))).collect()).unwrap();
-    let file =
-        snapshots.write(SnapshotFormat::Plain, &meta, store.scan(Unbounded, Unbounded)).unwrap();
+    store.write(pairs().map(|(key, value)| (key, Some(value))).collect()).unwrap();
+    let file = snapshots.write(&meta, store.scan(Unbounded, Unbounded)).unwrap();
     (dir, snapshots, meta, file)
 }
 
@@ -97,24 +119,23 @@ fn a_snapshot_is_verified_once_unless_reverification_is_required() {
 
 #[test]
 fn both_formats_restore_the_same_pairs() {
-    let (_dir, snapshots, meta, plain) = with_snapshot();
-    let (first, second) = (MemoryStore::default(), MemoryStore::default());
-    restore(&plain, &first, Vec::new()).unwrap();
-    let compressed = snapshots
-        .write(SnapshotFormat::Compressed, &meta, first.scan(Unbounded, Unbounded))
-        .unwrap();
+    let (_dir, snapshots, meta, compressed) = with_snapshot();
+    let plain = snapshots.receive().unwrap();
+    plain.file.write_all_at(&[IoSlice::new(&plain_snapshot(&meta))], 0).unwrap();
     assert!(compressed.file.len().unwrap() < plain.file.len().unwrap() / 10);
-    restore(&compressed, &second, Vec::new()).unwrap();
-    let view = second.snapshot();
-    let pairs = view.range(Unbounded, Unbounded, false).map(Result::unwrap);
-    assert!(pairs.eq((1..100).map(|n| (vec![n], vec![n; 1000]))));
-    assert_eq!(SnapshotFormat::at_level(level::SMALL_OBJECTS - 1), SnapshotFormat::Plain);
+    for file in [plain, compressed] {
+        let store = MemoryStore::default();
+        restore(&file, &store, Vec::new()).unwrap();
+        let view = store.snapshot();
+        assert!(view.range(Unbounded, Unbounded, false).map(Result::unwrap).eq(pairs()));
+    }
 }
 
 #[test]
 fn a_copy_of_a_damaged_snapshot_allows_no_log_purge() {
     let (_dir, snapshots, _, file) = with_snapshot();
-    file.file.write_all_at(&[IoSlice::new(b"rot")], 5000).unwrap();
+    let middle = file.file.len().unwrap() / 2;
+    file.file.write_all_at(&[IoSlice::new(b"rot")], middle).unwrap();
     snapshots.copy_newest().expect_err("the copy is verified");
     assert_eq!(snapshots.purge_limit().unwrap(), None);
 }
