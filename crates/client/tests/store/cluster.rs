@@ -289,21 +289,6 @@ impl StoreFixture {
         Ok(response.map_err(|status| proto::from_status(&status))?.into_inner().object.unwrap())
     }
 
-    /// Deletes an object in [`stones`] with the request that release 0.1 sends, on a condition on its version if given.
-    pub async fn delete_as_release_0_1(&self, name: &str, only: Option<u64>) -> Result<(), Error> {
-        let condition = only.map(v1::precondition::Condition::Version);
-        let request = v1::DeleteObjectRequest {
-            request_id: u128::from(only.unwrap_or(0)).to_le_bytes().to_vec(),
-            account: "acme".into(),
-            container: "stones".into(),
-            object: name.into(),
-            precondition: Some(v1::Precondition { condition }),
-            ..Default::default()
-        };
-        let response = MetadataClient::new(self.channel.clone()).delete_object(request).await;
-        response.map(drop).map_err(|status| proto::from_status(&status))
-    }
-
     /// The path of a chunk's file.
     pub fn chunk_path(&self, volume: VolumeId, chunk: &ChunkName) -> PathBuf {
         let volumes = self.server.volumes();

@@ -95,39 +95,31 @@ async fn flush_empties_a_container_and_keeps_its_properties() {
 
 #[tokio::test]
 async fn the_cluster_secret_discards_no_version_that_belongs_into_a_swift_archive() {
-    let clusters =
-        [(StoreFixture::start_at_level_1().await, false), (StoreFixture::start().await, true)];
-    for (cluster, is_upgraded) in clusters {
-        let (client, acme, stones) = (&cluster.client, account("acme"), container("stones"));
-        let name = object("cairn");
-        let stored = client.put_object(&acme, &stones, &name, "old").await.unwrap();
-        let update = client.update_container(&acme, &stones);
-        update.set("swift:x-history-location", "past").await.unwrap();
+    let cluster = StoreFixture::start().await;
+    let (client, acme, stones) = (&cluster.client, account("acme"), container("stones"));
+    let name = object("cairn");
+    let stored = client.put_object(&acme, &stones, &name, "old").await.unwrap();
+    let update = client.update_container(&acme, &stones);
+    update.set("swift:x-history-location", "past").await.unwrap();
 
-        let unchanged = Precondition::Version(stored.version);
-        let put = |size| client.put_object(&acme, &stones, &name, test_data(size));
-        let delete = || client.delete_object(&acme, &stones, &name);
-        let errors = [
-            put(3).await.unwrap_err(),
-            put(3).keep_latest().await.unwrap_err(),
-            put(300_000).await.unwrap_err(),
-            put(3).precondition(unchanged.clone()).await.unwrap_err(),
-            delete().await.unwrap_err(),
-            delete().precondition(unchanged).await.unwrap_err(),
-            cluster.delete_as_release_0_1("cairn", None).await.unwrap_err().into(),
-            client.truncate_object(&acme, &stones, &name, 1).await.unwrap_err(),
-            client.drain_object(&acme, &stones, &name).await.unwrap_err(),
-        ];
-        for error in errors {
-            assert!(error.to_string().contains("Swift archive"), "{error}");
-        }
-        assert_eq!(read(client, &acme, &stones, &name).await.unwrap(), "old");
-        delete().version(stored.version).await.unwrap();
-        let stored = put(3).await.unwrap();
-        // An older gateway names the version that it has archived. So may any older program.
-        let deleted = cluster.delete_as_release_0_1("cairn", Some(stored.version.0)).await;
-        assert_eq!(deleted.is_err(), is_upgraded, "{deleted:?}");
-        assert_eq!(read(client, &acme, &stones, &name).await.is_ok(), is_upgraded);
-        cluster.stop().await;
+    let unchanged = Precondition::Version(stored.version);
+    let put = |size| client.put_object(&acme, &stones, &name, test_data(size));
+    let delete = || client.delete_object(&acme, &stones, &name);
+    let errors = [
+        put(3).await.unwrap_err(),
+        put(3).keep_latest().await.unwrap_err(),
+        put(300_000).await.unwrap_err(),
+        put(3).precondition(unchanged.clone()).await.unwrap_err(),
+        delete().await.unwrap_err(),
+        delete().precondition(unchanged).await.unwrap_err(),
+        client.truncate_object(&acme, &stones, &name, 1).await.unwrap_err(),
+        client.drain_object(&acme, &stones, &name).await.unwrap_err(),
+    ];
+    for error in errors {
+        assert!(error.to_string().contains("Swift archive"), "{error}");
     }
+    assert_eq!(read(client, &acme, &stones, &name).await.unwrap(), "old");
+    delete().version(stored.version).await.unwrap();
+    put(3).await.unwrap();
+    cluster.stop().await;
 }

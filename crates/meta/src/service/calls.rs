@@ -11,14 +11,13 @@ use super::{
         caller::{denied_items, extensions},
         check::asker,
         rights::{admit, calling_user, creator, highest_right, is_daemon, right_to_see},
-        suspensions::ignores_suspensions,
         tokens::is_plaintext,
-        users::{ignores_policies, supervised_call},
+        users::supervised_call,
     },
     cluster::recovery::BackupStream,
-    compat::{part_links::predates_reencoding, rejected_requests::LegacyRequest},
     error_status,
     objects::{archive::writer, quota::quota_account},
+    release::check_release,
 };
 use crate::storage::scan_pool::{self, tenant_of};
 use metrics::{Counter, Histogram};
@@ -92,12 +91,9 @@ macro_rules! calls {
                     let started = tokio::time::Instant::now();
                     self.node.check_is_member().map_err(error_status)?;
                     let services = self.for_call(&request);
-                    let legacy_request = LegacyRequest::of(&request);
+                    check_release(&request).map_err(error_status)?;
                     $($(let $fact = $fact(&request);)+)?
                     let message = admit(request).map_err(error_status)?;
-                    if let Some(legacy_request) = legacy_request {
-                        self.check_legacy_request(legacy_request).await.map_err(error_status)?;
-                    }
                     let handler = services.clone();
                     let result = run_handler!(message, Services::$name(&handler, message $($(, $fact)+)?) $(, $mark)?);
                     static METRICS: CallMetrics = CallMetrics::new(stringify!($name));
@@ -112,7 +108,7 @@ macro_rules! calls {
 calls! {
     metadata_server::Metadata:
     create_account: CreateAccountRequest => CreatedResponse;
-    show_account: AccountRequest => Account with right_to_see, ignores_suspensions;
+    show_account: AccountRequest => Account with right_to_see;
     update_account: UpdateAccountRequest => Empty with highest_right;
     #[scans] delete_account: DeleteAccountRequest => Empty;
     #[lists] list_accounts: ListAccountsRequest => ListAccountsResponse;
@@ -121,7 +117,7 @@ calls! {
     refresh_account: AccountStepRequest => StepResponse;
     #[scans] flush_account: AccountStepRequest => StepResponse;
     create_container: CreateContainerRequest => CreatedResponse with creator;
-    show_container: ContainerRequest => Container with right_to_see, ignores_suspensions;
+    show_container: ContainerRequest => Container with right_to_see;
     update_container: UpdateContainerRequest => Empty with highest_right, calling_user;
     delete_container: DeleteContainerRequest => Empty;
     delete_empty_container: DeleteEmptyContainerRequest => Empty;
@@ -174,7 +170,7 @@ calls! {
     abort_upload: AbortUploadRequest => Empty;
     list_parts: ListPartsRequest => ListPartsResponse;
     #[lists] list_uploads: ListUploadsRequest => ListUploadsResponse;
-    locate_parts: LocatePartsRequest => LocatePartsResponse with predates_reencoding;
+    locate_parts: LocatePartsRequest => LocatePartsResponse;
 }
 
 calls! {
@@ -247,7 +243,7 @@ calls! {
     get_login_challenge: Empty => LoginChallenge;
     login_with_access_key: AccessKeyLoginRequest => LoginResponse with supervised_call;
     put_user: PutUserRequest => Empty;
-    show_user: UserRequest => User with ignores_policies;
+    show_user: UserRequest => User;
     #[lists] list_users: ListUsersRequest => ListUsersResponse;
     delete_user: DeleteUserRequest => Empty;
     set_suspended: SetSuspendedRequest => Empty;
@@ -280,7 +276,7 @@ calls! {
     #[lists] list_name_page: ListNamePageRequest => NamePage;
     put_identity: PutIdentityRequest => Identity;
     delete_identity: DeleteIdentityRequest => Empty;
-    resolve_principal: IdentityName => ResolvePrincipalResponse with ignores_suspensions;
+    resolve_principal: IdentityName => ResolvePrincipalResponse;
     #[lists] list_numbered_accounts: ListNumberedAccountsRequest => ListAccountsResponse;
     set_policies_bind: SetPoliciesBindRequest => Empty;
     get_kms_key: GetKmsKeyRequest => KmsKeyPage;

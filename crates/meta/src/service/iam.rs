@@ -2,7 +2,7 @@
 
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, auth::policy_checks, unexpected_result},
+    service::{Services, unexpected_result},
 };
 use kvstore::Read;
 use model::sites::statements::takes_rights;
@@ -99,8 +99,6 @@ impl Services {
         let mut identity = Identity::try_from(sent.clone())?;
         // The state machine repeats this check, but its rejection does not name the field.
         identity.check()?;
-        let level = policy_checks::confirmed_level(self.node.directory()).await?;
-        policy_checks::check_identity_policies(level, &identity)?;
         self.check_trust_policy(&identity).await?;
         self.end_untrusted_sessions(&mut identity).await?;
         let session_generation = identity.session_generation;
@@ -244,16 +242,9 @@ impl Services {
     pub(crate) async fn resolve_principal(
         &self,
         message: v1::IdentityName,
-        ignores_suspensions: bool,
     ) -> Result<v1::ResolvePrincipalResponse, RequestError> {
         let view = self.lookup_view(self.node.directory()).await?;
         let principal = read::resolve_principal(&*view, &message.try_into()?)?;
-        let is_suspended =
-            principal.as_ref().is_some_and(|found| found.identity.suspension.is_some());
-        // An older gateway would ignore the suspension, but rejects the requests of a principal that it cannot find.
-        if is_suspended && ignores_suspensions {
-            return Ok(v1::ResolvePrincipalResponse { principal: None });
-        }
         Ok(v1::ResolvePrincipalResponse { principal: principal.map(Into::into) })
     }
 

@@ -1,18 +1,17 @@
 //! The gRPC services of a metadata node. A handler validates its request, turns it into a command or a read on the
 //! right partition, and converts the result to a response.
 //!
-//! The handlers are in `objects`, `containers`, `auth` and `cluster`. `calls` dispatches to them, and `compat`
-//! has the code for clients of earlier releases.
+//! The handlers are in `objects`, `containers`, `auth` and `cluster`. `calls` dispatches to them.
 
 mod auth;
 mod bulk_commands;
 mod calls;
 mod cluster;
-mod compat;
 mod containers;
 mod expiry;
 mod iam;
 pub(crate) mod objects;
+mod release;
 mod scan_ahead;
 mod sender;
 mod sites;

@@ -1,7 +1,5 @@
 //! The sender of a call, whom versions and delete markers record as their writer.
 
-use super::compat;
-use model::level;
 use std::sync::Arc;
 use tonic::{Request, metadata::MetadataMap};
 use transport::{AdmittedCall, Caller, Claims, SupervisedCall};
@@ -33,11 +31,7 @@ impl Sender {
     }
 
     fn of_daemon(headers: &MetadataMap) -> Self {
-        let Some(header) = headers.get_bin(proto::WRITER_HEADER) else {
-            // An older gateway may act for any client without saying so.
-            let is_older = compat::predates(headers, level::WRITERS);
-            return if is_older { Self::Unknown } else { Self::Cluster };
-        };
+        let Some(header) = headers.get_bin(proto::WRITER_HEADER) else { return Self::Cluster };
         let Ok(bytes) = header.to_bytes() else { return Self::Unknown };
         let Ok(encoded) = std::str::from_utf8(&bytes) else { return Self::Unknown };
         Self::Named(model::Writer::from_encoded(encoded))
@@ -70,10 +64,9 @@ mod tests {
     use model::{Right, Role};
     use tonic::metadata::MetadataValue;
 
-    fn writer(caller: Caller, known_level: u32, header: Option<&[u8]>) -> String {
+    fn writer(caller: Caller, header: Option<&[u8]>) -> String {
         let mut request = Request::new(());
         request.extensions_mut().insert(AdmittedCall { caller, right: Right::Known });
-        request.metadata_mut().insert(proto::LEVEL_HEADER, known_level.into());
         if let Some(header) = header {
             request
                 .metadata_mut()
@@ -92,15 +85,14 @@ mod tests {
             revision: 0,
             access_key: None,
         };
-        assert_eq!(writer(Caller::User(Arc::new(claims)), level::WRITERS, header), "a:ann");
-        assert_eq!(writer(Caller::Anonymous, level::WRITERS, header), "unknown");
-        assert_eq!(writer(Caller::Daemon, level::WRITERS, header), "a:bob (key KEY)");
+        assert_eq!(writer(Caller::User(Arc::new(claims)), header), "a:ann");
+        assert_eq!(writer(Caller::Anonymous, header), "unknown");
+        assert_eq!(writer(Caller::Daemon, header), "a:bob (key KEY)");
     }
 
     #[test]
-    fn only_a_current_daemon_writes_as_the_cluster() {
-        assert_eq!(writer(Caller::Daemon, level::WRITERS, None), "the cluster");
-        assert_eq!(writer(Caller::Daemon, level::WRITERS - 1, None), "unknown");
-        assert_eq!(writer(Caller::Daemon, level::WRITERS, Some(b"u\xff".as_slice())), "unknown");
+    fn a_daemon_that_names_no_writer_writes_as_the_cluster() {
+        assert_eq!(writer(Caller::Daemon, None), "the cluster");
+        assert_eq!(writer(Caller::Daemon, Some(b"u\xff".as_slice())), "unknown");
     }
 }

@@ -127,10 +127,10 @@ async fn a_deny_holds_on_every_indirect_path() {
     let response = MetadataClient::new(raw_channel(&cluster).await).show_container(by_id).await;
     assert_eq!(kind(response), Some(ErrorKind::Denied));
 
-    // A gateway of an earlier release would ignore the policy.
+    // A gateway that states no feature level is too old to know the policy.
     let request = v1::UserRequest { name: "acme:u".into() };
     let response = UsersClient::new(cluster.channel.clone()).show_user(request).await;
-    assert_eq!(kind(response), Some(ErrorKind::NotFound));
+    assert_eq!(kind(response), Some(ErrorKind::Denied));
     cluster.stop().await;
 }
 

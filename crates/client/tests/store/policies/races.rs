@@ -6,16 +6,11 @@ use crate::{
     uploads::UploadFixture,
 };
 use cairn_client::{
-    Client, Error, ErrorKind, InContainer,
+    Client, Error, InContainer,
     requests::TrustLevel,
     types::{BoxIo, Connect},
 };
 use futures::{TryStreamExt, future::BoxFuture};
-use proto::v1::{
-    self,
-    locate_parts_request::{Range, Wanted},
-    uploads_client::UploadsClient,
-};
 use std::{io, path::PathBuf, sync::Arc};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio_util::sync::CancellationToken;
@@ -174,17 +169,6 @@ async fn a_link_never_takes_the_chunks_of_a_new_code_for_the_old_ones() {
     let (stones, o, p) = (stones(&cluster.client), object("o"), object("p"));
     let open = UploadFixture::new(&cluster.client, "o", "COPIES").await;
     let data = open.complete_with_sizes(&[200_000]).await;
-    let locate_as_release_0_2 = async |end, tables| {
-        let (account, container, object) = ("acme".into(), "stones".into(), "o".into());
-        let upload =
-            Some(v1::UploadRef { account, container, object, id: open.upload.id.0.to_vec() });
-        let wanted = Some(Wanted::Positions(Range { start: 0, end }));
-        let mut request = tonic::Request::new(v1::LocatePartsRequest { upload, wanted, tables });
-        request.metadata_mut().insert(proto::LEVEL_HEADER, 11.into());
-        let response = UploadsClient::new(cluster.channel.clone()).locate_parts(request).await;
-        response.err().map(|status| proto::from_status(&status).kind)
-    };
-    assert_eq!(locate_as_release_0_2(1, true).await, None);
 
     let link = |c: InContainer| c.link_object(&o).to(&account("acme"), &container("stones"), &p);
     let outcome = interrupted(&cluster, "EC", link).await;
@@ -192,8 +176,5 @@ async fn a_link_never_takes_the_chunks_of_a_new_code_for_the_old_ones() {
     link(stones.clone()).await.unwrap();
     assert!(stones.get_object(&p).await.unwrap().bytes().await.unwrap() == data);
 
-    assert_eq!(locate_as_release_0_2(1, true).await, Some(ErrorKind::Conflict));
-    assert_eq!(locate_as_release_0_2(1, false).await, None);
-    assert_eq!(locate_as_release_0_2(16, true).await, None);
     cluster.stop().await;
 }

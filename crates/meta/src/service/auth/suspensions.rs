@@ -2,20 +2,10 @@
 //!
 //! With `grants_only`, the account itself is not suspended, but what other accounts have granted to its name is.
 
-use super::rights::is_daemon;
-use crate::{
-    consensus::partition::RequestError,
-    service::{Services, compat::predates},
-};
-use model::{AccountName, AccountNumber, Error, ErrorKind, Subject, level};
+use crate::{consensus::partition::RequestError, service::Services};
+use model::{AccountName, AccountNumber};
 use proto::v1;
 use state::{Command, SetSuspended, SuspensionTarget, read};
-use tonic::Request;
-
-/// Whether the caller is a gateway of a release without suspensions.
-pub(crate) fn ignores_suspensions<T>(request: &Request<T>) -> bool {
-    is_daemon(request) && predates(request.metadata(), level::SUSPENSIONS)
-}
 
 impl Services {
     pub(crate) async fn set_suspended(
@@ -74,15 +64,5 @@ impl Services {
     pub(crate) fn is_suspended(&self, account: &AccountName) -> Result<bool, RequestError> {
         let view = self.node.directory().local_view();
         Ok(read::is_account_suspended(&*view, account)?)
-    }
-
-    /// Hides a suspended account from a gateway of an earlier release, which would serve it to strangers.
-    pub(crate) fn reject_suspended(&self, account: &AccountName) -> Result<(), RequestError> {
-        if !self.is_suspended(account)? {
-            return Ok(());
-        }
-        let message =
-            format!("account {account} is suspended, and this program is too old for that");
-        Err(Error::new(ErrorKind::Denied, Subject::Account, message).into())
     }
 }

@@ -2,15 +2,10 @@
 //!
 //! A user's *key* is the password with which they log in, not an S3 access key.
 
-use super::rights::is_daemon;
-use crate::{
-    consensus::partition::RequestError,
-    node::key_checker::ClientKind,
-    service::{Services, compat::predates},
-};
+use crate::{consensus::partition::RequestError, node::key_checker::ClientKind, service::Services};
 use model::{
-    AccountName, Error, ErrorKind, IdentityName, KeyHash, Principal, Protocol, Subject, User,
-    UserKey, UserName, error_condition, level,
+    AccountName, Error, ErrorKind, KeyHash, Protocol, Subject, User, UserKey, UserName,
+    error_condition, level,
 };
 use proto::{convert::role_from, v1};
 use state::{Command, PutUser};
@@ -44,11 +39,6 @@ pub(super) fn verified_key<'a>(
 
 pub(crate) fn supervised_call<T>(request: &Request<T>) -> Option<Arc<SupervisedCall>> {
     request.extensions().get().cloned()
-}
-
-/// Whether the caller is a gateway of a release without identity policies.
-pub(crate) fn ignores_policies<T>(request: &Request<T>) -> bool {
-    is_daemon(request) && predates(request.metadata(), level::IAM)
 }
 
 impl Services {
@@ -135,7 +125,7 @@ impl Services {
         let fingerprint = checker.fingerprint(key, stored);
         let client_kind = logins.begin(&client, fingerprint).map_err(|wait| {
             metrics::counter!("cairn_logins_total", "outcome" => "throttled").increment(1);
-            // Applications, and gateways of earlier releases, take *exhausted* for a lack of space.
+            // Applications take *exhausted* for a lack of space.
             let kind = match protocol {
                 Protocol::Native => ErrorKind::Unauthenticated,
                 _ => ErrorKind::Exhausted,
@@ -194,22 +184,9 @@ impl Services {
     pub(crate) async fn show_user(
         &self,
         message: v1::UserRequest,
-        ignores_policies: bool,
     ) -> Result<v1::User, RequestError> {
         let name: UserName = message.name.parse()?;
         let view = self.node.directory().linearizable_view().await?;
-        // An older gateway would ignore the user's policies and suspension. Hiding such a user makes the gateway reject
-        // the user's requests.
-        if ignores_policies {
-            let principal = state::read::resolve_principal(&*view, &IdentityName::of_user(&name));
-            let is_restricted =
-                |user: Principal| !user.policies.is_empty() || user.identity.suspension.is_some();
-            if principal?.is_some_and(is_restricted) {
-                let message =
-                    format!("this program is too old for the policies of user {name}: upgrade it");
-                return Err(Error::not_found(Subject::User, message).into());
-            }
-        }
         let record = state::read::find_user(&*view, &name)?;
         let not_found = || Error::not_found(Subject::User, format!("there is no user {name}"));
         let (user, _key_hash) = record.ok_or_else(not_found)?;

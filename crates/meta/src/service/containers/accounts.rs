@@ -11,7 +11,7 @@ use crate::{
 };
 use model::{
     AccountName, ContainerId, DEFAULT_ACCOUNT, Error, ErrorKind, ListQuery, PartitionId,
-    Properties, Quota, Right, level,
+    Properties, Quota, Right,
 };
 use proto::{convert::properties_from, v1};
 use state::{Command, CommandResponse};
@@ -43,21 +43,14 @@ impl Services {
         &self,
         message: v1::AccountRequest,
         highest_right: Right,
-        ignores_suspensions: bool,
     ) -> Result<v1::Account, RequestError> {
         let account = message.account.parse()?;
         let mut record = self.existing_account(&account).await?;
         properties::hide_private(&mut record.properties, highest_right);
-        // The caller is a gateway of a release without suspensions. It would serve the account unless this call fails.
-        if ignores_suspensions {
-            self.reject_suspended(&account)?;
-        }
         // Only resellers and operators need `suspended` to be up to date. The account's own users cannot call while it
         // is suspended, and gateways ask the directory.
-        let directory = self.node.directory();
-        let is_above_accounts = matches!(highest_right, Right::Accounts | Right::Cluster);
-        if is_above_accounts && directory.feature_level() >= level::SUSPENSIONS {
-            self.catch_up(directory).await?;
+        if matches!(highest_right, Right::Accounts | Right::Cluster) {
+            self.catch_up(self.node.directory()).await?;
         }
         Ok(v1::Account { suspended: self.is_suspended(&account)?, ..record.into() })
     }

@@ -229,7 +229,6 @@ impl Services {
         &self,
         message: v1::ContainerRequest,
         highest_right: Right,
-        ignores_suspensions: bool,
     ) -> Result<v1::Container, RequestError> {
         let id = match &message.id[..] {
             [] => parse_container(&message.account, &message.container)?.2,
@@ -245,10 +244,6 @@ impl Services {
             return Err(transport::denied().into());
         }
         let mut record = record?;
-        // A gateway of an earlier release would serve a suspended account.
-        if ignores_suspensions {
-            self.reject_suspended(&record.account)?;
-        }
         properties::hide_private(&mut record.properties, highest_right);
         let role = state::read::container_role(&*view, &id)?;
         let lost = state::read::lost_history(&*view, &id)?;

@@ -8,11 +8,11 @@
 
 use crate::{
     consensus::partition::{Partition, RequestError},
-    service::{Services, auth::rights::is_daemon, compat::predates},
+    service::{Services, auth::rights::is_daemon},
 };
 use model::{
     AccountName, Condition, Container, ContainerId, Error, ErrorKind, Precondition, Properties,
-    Subject, Versioning, level,
+    Subject, Versioning,
 };
 use s3::archive::{LOCATION_KEYS, SETTER_KEY};
 use state::{Command, CommandResponse, CommitMode, Failure, PropertyChanges};
@@ -23,34 +23,19 @@ use tonic::Request;
 pub(crate) enum Writer {
     /// A gateway, which fills archives.
     Gateway,
-    /// A gateway or an application of release 0.3 or older, with the cluster secret. Their calls look alike. Such a
-    /// gateway copies a version to the archive, and then replaces it with a call whose condition names that version. So
-    /// during an upgrade, a call with such a condition may discard the version.
-    OlderDaemon,
     /// The command line, or an application.
     Native,
 }
 
 pub(crate) fn writer<T>(request: &Request<T>) -> Writer {
-    if !is_daemon(request) {
-        Writer::Native
-    } else if request.metadata().contains_key(proto::GATEWAY_HEADER) {
+    if is_daemon(request) && request.metadata().contains_key(proto::GATEWAY_HEADER) {
         Writer::Gateway
-    } else if predates(request.metadata(), level::MARKED_GATEWAYS) {
-        Writer::OlderDaemon
     } else {
         Writer::Native
     }
 }
 
 impl Writer {
-    /// How a partition treats this writer. From feature level 13 on, all gateways mark their calls, so an older daemon
-    /// counts as native.
-    pub(super) fn in_partition(self, partition: &Partition) -> Self {
-        let is_upgraded = partition.feature_level() >= level::MARKED_GATEWAYS;
-        if self == Self::OlderDaemon && is_upgraded { Self::Native } else { self }
-    }
-
     /// Rejects a call that discards data without archiving it.
     pub(super) fn check_discard(
         self,
@@ -106,29 +91,14 @@ impl Writer {
         let mut archives = LOCATION_KEYS.iter().filter_map(|key| container.properties.get(*key));
         Ok(archives.any(|name| !name.is_empty()).then_some(container))
     }
-
-    /// Whether the call may come from an older gateway, which has already copied the version to the archive. Such a
-    /// gateway names the version that it replaces in a condition.
-    pub(super) fn has_archived(self, conditions: &[Condition]) -> bool {
-        conditions.iter().any(|condition| match condition {
-            Condition::Version(_) => self == Self::OlderDaemon,
-            Condition::Latest(precondition) => self.has_archived_by(precondition),
-            _ => false,
-        })
-    }
-
-    /// As [`Self::has_archived`], for the calls of release 0.1.
-    pub(super) fn has_archived_by(self, precondition: &Precondition) -> bool {
-        self == Self::OlderDaemon && matches!(precondition, Precondition::Version(_))
-    }
 }
 
 /// The error for a native call that would discard a version of a bucket with an archive.
 fn bypass_error() -> Error {
-    let message = "the bucket keeps old versions in a Swift archive, which only gateways of release 0.4 \
-                   or later can fill: overwrite or delete the object with S3, Swift or the \
-                   console. To discard data without archiving it, run `cairn object delete BUCKET \
-                   OBJECT --version VERSION` or `cairn bucket empty BUCKET --all-versions`";
+    let message = "the bucket keeps old versions in a Swift archive, which only gateways can fill: \
+                   overwrite or delete the object with S3, Swift or the console. To discard data \
+                   without archiving it, run `cairn object delete BUCKET OBJECT --version VERSION` \
+                   or `cairn bucket empty BUCKET --all-versions`";
     Error::new(ErrorKind::Conflict, Subject::Object, message)
 }
 
@@ -170,7 +140,6 @@ impl Services {
         quota_account: Option<AccountName>,
         writer: Writer,
     ) -> Result<CommandResponse, RequestError> {
-        let writer = writer.in_partition(partition);
         let must_not_replace = match replaced_in(&command, writer) {
             Some(container) => writer.would_bypass_archive(partition, container)?,
             None => false,
@@ -187,12 +156,12 @@ impl Services {
     }
 }
 
-/// The container in which a command could replace an object that the writer has not archived.
+/// The container in which a command could replace an object.
 fn replaced_in(command: &Command, writer: Writer) -> Option<&ContainerId> {
-    let (container, mode, is_archived) = match command {
-        Command::StoreObject(it) => (&it.container, it.mode, writer.has_archived(&it.conditions)),
-        Command::CompleteUpload(it) => (&it.container, it.mode, false),
-        Command::Commit(it) => (&it.container, it.mode, writer.has_archived_by(&it.precondition)),
+    let (container, mode) = match command {
+        Command::StoreObject(it) => (&it.container, it.mode),
+        Command::CompleteUpload(it) => (&it.container, it.mode),
+        Command::Commit(it) => (&it.container, it.mode),
         _ => return None,
     };
     let replaces = match mode {
@@ -202,7 +171,7 @@ fn replaced_in(command: &Command, writer: Writer) -> Option<&ContainerId> {
         CommitMode::Keep => writer == Writer::Native,
         CommitMode::Append => false,
     };
-    (replaces && !is_archived).then_some(container)
+    replaces.then_some(container)
 }
 
 /// Makes a command require that its object does not exist. Returns whether the command has changed.

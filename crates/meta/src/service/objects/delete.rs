@@ -1,10 +1,9 @@
-//! Deletes objects, one or many per call. The `delete_*` RPCs date from release 0.1; the `remove_*` RPCs add
-//! conditions, version ids and object lock.
+//! Deletes objects, one or many per call. The `remove_*` RPCs add conditions, version ids and object lock to the
+//! `delete_*` RPCs.
 //!
 //! A bucket may have a Swift *archive*: another bucket into which gateways copy a version before they delete it. A
 //! deletion that names no version would bypass that archive, so `Writer::check_discard` rejects it, unless the caller
-//! is a gateway. A gateway of release 0.3 or older looks like an application, so its deletions skip that check if a
-//! condition names the version (`has_archived`).
+//! is a gateway.
 
 use super::archive::Writer;
 use crate::{
@@ -45,8 +44,7 @@ impl Services {
             precondition: message.precondition.unwrap_or_default().into(),
             delete_grace: self.delete_grace_micros(),
         };
-        let writer = writer.in_partition(partition);
-        if command.version.is_none() && !writer.has_archived_by(&command.precondition) {
+        if command.version.is_none() {
             writer.check_discard(partition, &container)?;
         }
         self.delete(partition, &message.request_id, command).await
@@ -93,8 +91,7 @@ impl Services {
             delete_grace: self.delete_grace_micros(),
             cause: message.cause.map(TryInto::try_into).transpose()?,
         };
-        let writer = writer.in_partition(partition);
-        if removal.which == Which::Current && !writer.has_archived(&removal.conditions) {
+        if removal.which == Which::Current {
             writer.check_discard(partition, &container)?;
         }
         match self.propose(partition, &message.request_id, Command::RemoveObject(removal)).await? {

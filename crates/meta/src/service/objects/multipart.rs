@@ -4,9 +4,7 @@ use super::archive::Writer;
 use super::commit::{commit_response, mode_from, reject_pack};
 use crate::{
     consensus::partition::{Partition, RequestError},
-    service::{
-        Services, compat::part_links::check_part_lookup, parse_container, unexpected_result,
-    },
+    service::{Services, parse_container, unexpected_result},
 };
 use model::{
     AccountName, ContainerId, ContentId, Error, ObjectName, Part, PolicyName, UploadId,
@@ -193,21 +191,16 @@ impl Services {
     pub(crate) async fn locate_parts(
         &self,
         message: v1::LocatePartsRequest,
-        predates_reencoding: bool,
     ) -> Result<v1::LocatePartsResponse, RequestError> {
         let UploadTarget { partition, container, object, upload } =
             self.upload_target(message.upload)?;
         let requested = part_range_from(message.wanted)?;
         let view = partition.linearizable_view().await?;
         self.check_not_replaced(&*view, &container)?;
-        let mut parts =
-            read::locate_parts(&*view, &container, &object, &upload, requested.clone())?;
+        let mut parts = read::locate_parts(&*view, &container, &object, &upload, requested)?;
         self.hide_located_checksums(&*view, (&container, &object, &upload), &mut parts)?;
         if !message.tables {
             parts.iter_mut().for_each(|located| located.extent = None);
-        }
-        if predates_reencoding {
-            check_part_lookup(&requested, &parts)?;
         }
         let (volumes, capabilities) =
             self.read_access_to(parts.iter().flat_map(|located| &located.extent))?;
