@@ -1,6 +1,5 @@
 //! Tests with whole nodes in this process: bootstrap, addresses, restarts, snapshots, clocks and disks.
 
-mod accounts;
 mod addresses;
 mod admission;
 mod backups;

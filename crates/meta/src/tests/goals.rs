@@ -8,10 +8,9 @@ use crate::service::objects::archive::Writer;
 use crate::worker::{PartitionLeader, census::CensusWorker};
 use model::{
     Error, ErrorKind, Extent, Failures, Goal, GoalCount, Metachunk, Method, Policy, VolumeId,
-    WriteId, level,
+    WriteId,
 };
 use proto::v1;
-use state::Command;
 use work::{BackgroundTask, WorkMeter};
 
 const CODE: Method = Method::Erasure { data: 3, parity: 2 };
@@ -26,10 +25,8 @@ struct GoalFixture {
 
 impl GoalFixture {
     async fn start() -> Self {
-        let inner = InlineFixture::start_at(level::REENCODING).await;
+        let inner = InlineFixture::start().await;
         let node = inner.services.node.clone();
-        let upgrade = Command::RaiseFeatureLevel { level: level::REENCODING };
-        node.directory().propose(node.now(), None, upgrade).await.unwrap();
         let leader = PartitionLeader { partition: data_partition(&node), node };
         Self { inner, census: CensusWorker::new(leader.clone()), leader }
     }

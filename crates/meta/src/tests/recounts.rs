@@ -4,13 +4,13 @@ use super::{
     harness::data_partition,
     small::fixture::{InlineFixture, request_id},
 };
-use model::{ContainerId, Precondition, level};
+use model::{ContainerId, Precondition};
 use proto::v1;
 use state::{Command, CorrectCounters, DeleteObject};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_recount_continues_in_the_next_call_if_the_client_can_repeat_it() {
-    let fixture = InlineFixture::start_at(level::SMALL_OBJECTS).await;
+    let fixture = InlineFixture::start().await;
     let services = &fixture.services;
     let partition = data_partition(&services.node);
     let propose = |command| partition.propose(services.node.now(), None, command);

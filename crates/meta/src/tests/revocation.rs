@@ -1,11 +1,10 @@
 //! A node whose replica of the directory has fallen behind.
 
 use super::harness::{
-    NodeCluster, RunningNode, close_all, create_accounts, data_partition, keys, pinned_leader,
-    retry, wait_for,
+    NodeCluster, RunningNode, close_all, create_accounts, keys, pinned_leader, retry, wait_for,
 };
 use crate::consensus::partition::RequestError;
-use model::{ErrorKind, Role, UserName, level};
+use model::{ErrorKind, Role, UserName};
 use proto::v1::{
     self, directory_client::DirectoryClient, metadata_client::MetadataClient,
     upkeep_client::UpkeepClient,
@@ -28,9 +27,6 @@ async fn an_outdated_replica_authorizes_only_status_calls_after_five_seconds() {
     let cluster = NodeCluster::new(3);
     let nodes = cluster.start().await;
     let serving = pinned_leader(&nodes).await;
-    let (partition, upgrade) =
-        (data_partition(&serving), Command::RaiseFeatureLevel { level: level::IAM });
-    retry(|| partition.propose(serving.now(), None, upgrade.clone())).await;
     create_accounts(&serving, 0..1).await;
 
     let (name, role): (UserName, _) = ("shop".parse().unwrap(), Role::Reseller);

@@ -10,7 +10,7 @@ use crate::{
     node::backlog::{MAX_UNLOGGED_BYTES, MAX_UNPACKED_BYTES},
 };
 use fixture::{InlineFixture, QUOTA, request_id};
-use model::{Error, ErrorKind, MAX_SMALL_BYTES, level};
+use model::{Error, ErrorKind, MAX_SMALL_BYTES};
 use proto::v1::{self, StoreObjectRequest as Store, small_response::Outcome};
 use std::sync::atomic::Ordering;
 
@@ -96,13 +96,6 @@ async fn inline_writes_are_declined_while_any_resource_is_short() {
     fixture.packer = None;
     assert_eq!((fixture.offer(1).await, fixture.announced_limit().await), (("off".into(), 0), 0));
     drop(handle);
-    fixture.stop().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_partition_below_the_feature_level_declines_inline_writes() {
-    let fixture = InlineFixture::start_at(level::SMALL_OBJECTS - 1).await;
-    assert_eq!((fixture.offer(0).await, fixture.announced_limit().await), (("off".into(), 0), 0));
     fixture.stop().await;
 }
 

@@ -4,13 +4,9 @@
 
 use crate::{
     consensus::partition::RequestError,
-    service::{
-        Services,
-        auth::policy_checks::{check_key_policy, confirmed_level},
-        unexpected_result,
-    },
+    service::{Services, unexpected_result},
 };
-use model::{AccessKey, AccessKeyId, Error, MAX_REPORTED_KEYS, Right, UserName, level};
+use model::{AccessKey, AccessKeyId, Error, MAX_REPORTED_KEYS, Right, UserName};
 use proto::v1;
 use state::{AccessKeyRef, Command, CommandResponse, PutAccessKey, PutExpiringKey, read};
 use tonic::Request;
@@ -44,11 +40,8 @@ impl Services {
         restricted_to: Result<Option<UserName>, Error>,
     ) -> Result<v1::AccessKey, RequestError> {
         let restricted_to = restricted_to?;
-        let directory_level = confirmed_level(self.node.directory()).await?;
-        check_key_policy(directory_level, message.policy.as_deref())?;
-        // A user who creates their own key may change its policy later. A lower feature level cannot record that.
-        let is_own =
-            restricted_to.is_some() && self.node.directory().feature_level() >= level::QUOTAS;
+        // A user who creates their own key may change its policy later.
+        let is_own = restricted_to.is_some();
         let id = message.id.parse()?;
         let user = parse_permitted_user(&message.user, restricted_to)?;
         let secret = message.secret.parse()?;
@@ -67,21 +60,16 @@ impl Services {
             None => Command::PutAccessKey(put),
         };
         match self.propose(self.node.directory(), &message.request_id, command).await? {
-            CommandResponse::AccessKey { created } => {
-                // This mirrors the stored key, which records its creator only from this later feature level on.
-                let is_created_by_user =
-                    is_own && self.node.directory().feature_level() >= level::KEY_EXPIRY;
-                Ok(v1::AccessKey {
-                    id: message.id,
-                    user: message.user,
-                    created,
-                    enabled: true,
-                    policy,
-                    expires,
-                    is_created_by_user,
-                    last_used: None,
-                })
-            }
+            CommandResponse::AccessKey { created } => Ok(v1::AccessKey {
+                id: message.id,
+                user: message.user,
+                created,
+                enabled: true,
+                policy,
+                expires,
+                is_created_by_user: is_own,
+                last_used: None,
+            }),
             other => Err(unexpected_result(other)),
         }
     }
@@ -92,9 +80,6 @@ impl Services {
         restricted_to: Result<Option<UserName>, Error>,
     ) -> Result<v1::Empty, RequestError> {
         let restricted_to = restricted_to?;
-        let policy = message.policy.as_ref().and_then(|policy| policy.text.as_deref());
-        let directory_level = confirmed_level(self.node.directory()).await?;
-        check_key_policy(directory_level, policy)?;
         let key = key_ref(&message.id, restricted_to, message.acting_user)?;
         if message.enabled == Some(false) {
             self.end_shared_password(&key).await?;
@@ -188,7 +173,7 @@ impl Services {
         let view = self.lookup_view(self.node.directory()).await?;
         let access_key = read::find_access_key(&*view, &id)?;
         let Some((mut details, secret)) = access_key else { return Ok(Default::default()) };
-        // Gateways of earlier releases know no expiry, so an expired key is shown as disabled.
+        // An expired key is shown as disabled, so that a caller who checks only `enabled` rejects it too.
         if details.has_expired(self.node.time() / 1_000_000) {
             details.enabled = false;
         }
@@ -206,7 +191,7 @@ impl Services {
         // Every entry in the directory's log invalidates the cached principals, so propose only what changes a key.
         let due = self.keys_with_use_due(&message.ids).await?;
         let directory = self.node.directory();
-        if !due.is_empty() && directory.feature_level() >= level::KEY_USE {
+        if !due.is_empty() {
             directory.propose(self.node.now(), None, Command::RecordKeyUses(due)).await?;
         }
         Ok(v1::Empty {})

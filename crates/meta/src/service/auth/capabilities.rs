@@ -100,9 +100,9 @@ impl Services {
         blob: &BlobId,
         container: &ContainerId,
         incarnation: u64,
-        terms: Option<&UploadTerms>,
+        terms: &UploadTerms,
     ) -> Vec<u8> {
-        let terms = terms.map(UploadTerms::encode).unwrap_or_default();
+        let terms = terms.encode();
         self.node.keys.capabilities.vouch_with_terms(blob, container, incarnation, terms.as_bytes())
     }
 

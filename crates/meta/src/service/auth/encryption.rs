@@ -23,8 +23,7 @@ pub(super) fn check_settings(
     settings: &BucketSettings,
     encryption: Option<&Encryption>,
 ) -> Result<(), Error> {
-    // Any encryption is enough, even in the legacy format. The console sends that format below feature level 12, and
-    // the console of an older gateway always does.
+    // Any encryption is enough, even in the legacy format.
     if settings.encrypts_by_default() && encryption.is_none() {
         return Err(error_condition::needs_encryption(bucket));
     }

@@ -61,10 +61,7 @@ impl Services {
         let exchange = KeyExchange { id: &message.id, public_key, nonce };
         let directory = self.node.directory();
         match directory.linearizable_view().await {
-            Ok(view) => {
-                self.check_level_of_key_logins()?;
-                self.prove_public_key(&*view, &exchange, &message.proof, &call)
-            }
+            Ok(view) => self.prove_public_key(&*view, &exchange, &message.proof, &call),
             // The leader may be of an older release. This replica may lack a new key, so only the leader rejects one.
             Err(error) if directory.feature_level() < level::KEY_PROOFS => {
                 let view = directory.local_view();
@@ -101,9 +98,8 @@ impl Services {
         &self,
         _: v1::Empty,
     ) -> Result<v1::LoginChallenge, RequestError> {
-        // The leader judges the challenge by its own time, and a new leader may not have applied an upgrade yet.
+        // The leader judges the challenge by its own time.
         drop(self.node.directory().linearizable_view().await?);
-        self.check_level_of_key_logins()?;
         Ok(v1::LoginChallenge {
             challenge: self.node.keys.tokens.challenge(self.node.time() / 1_000_000),
         })
@@ -116,7 +112,6 @@ impl Services {
     ) -> Result<v1::LoginResponse, RequestError> {
         let call = call.ok_or_else(denied)?;
         let view = self.node.directory().linearizable_view().await?;
-        self.check_level_of_key_logins()?;
         let now = self.node.time() / 1_000_000;
         if !self.node.keys.tokens.is_fresh_challenge(&message.challenge, now) {
             let text =
@@ -156,15 +151,6 @@ impl Services {
             }
         }
         Ok(response)
-    }
-
-    /// From this level on, every metadata node knows the tokens of access keys.
-    fn check_level_of_key_logins(&self) -> Result<(), Error> {
-        let level = self.node.directory().feature_level();
-        if level < level::KEY_LOGINS {
-            return Err(error_condition::cluster_needs_level(level::KEY_LOGINS, level));
-        }
-        Ok(())
     }
 
     /// Rejects a proof that was not made with `secret`, which is `None` for an unknown key.

@@ -10,7 +10,7 @@ use crate::{
 use kvstore::Read;
 use model::{
     AccessKey, AccessKeyId, ContainerId, DocumentKind, Error, IdentityName, Limits, PartitionId,
-    Session, level,
+    Session,
 };
 use parking_lot::Mutex;
 use s3::{
@@ -118,29 +118,23 @@ impl RightsCache {
         }
     }
 
-    /// Waits until a replica has all changes that are older than `max_age`. Returns false, without waiting, on a
-    /// follower below feature level 12, whose leader may be too old to ask.
+    /// Waits until a replica has all changes that are older than `max_age`.
     pub(super) async fn confirm(
         &self,
         node: &Node,
         partition: &Partition,
         max_age: Duration,
-    ) -> Result<bool, Error> {
+    ) -> Result<(), Error> {
         let id = partition.id();
         let started = Instant::now();
         let replica = (id, partition.incarnation());
         if self.confirmed.lock().get(&replica).is_some_and(|at| at.elapsed() < max_age) {
-            return Ok(true);
-        }
-        let has_iam_level =
-            node.partitions.values().any(|local| local.feature_level() >= level::IAM);
-        if !has_iam_level && !partition.is_leader() {
-            return Ok(false);
+            return Ok(());
         }
         let cause = match timeout(CONFIRM_TIMEOUT, Box::pin(node.catch_up(partition))).await {
             Ok(Ok(())) => {
                 self.confirmed.lock().insert(replica, started);
-                return Ok(true);
+                return Ok(());
             }
             Ok(Err(error)) => error.message,
             Err(_) => format!("partition {id}: a quorum of its replicas did not respond in time"),
@@ -157,13 +151,9 @@ impl RightsCache {
         max_age: Duration,
     ) -> Result<Arc<ResolvedUser>, RequestError> {
         let directory = node.directory();
-        let is_confirmed = self.confirm(node, directory, max_age).await?;
-        match self.resolve(node, claims, session)? {
-            Some(user) => Ok(Arc::new(user)),
-            // Only a replica that is known to be current can tell a revoked token from the token of a new user.
-            None if is_confirmed => Err(transport::revoked().into()),
-            None => Err(Error::unavailable("this node does not know the user yet").into()),
-        }
+        self.confirm(node, directory, max_age).await?;
+        let user = self.resolve(node, claims, session)?.ok_or_else(transport::revoked)?;
+        Ok(Arc::new(user))
     }
 
     /// Reads the rights of a token; `None` if the token or its session does not match the directory.

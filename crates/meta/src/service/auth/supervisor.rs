@@ -226,10 +226,8 @@ impl UserSupervisor for NodeSupervisor {
         let now = self.node.time() / 1_000_000;
         // Any token may last a week or `lifetime`, whichever is longer. If log time is ahead, the clock has gone back,
         // and the token of a login may last only `lifetime`. Passing 0 for `log_time_ahead` exempts the console's
-        // tokens, which last longer and never leave the gateway. Below the feature level IAM, they cannot be told from
-        // the tokens of logins, so all tokens are exempt.
-        let is_login = !is_delegated && self.node.directory().feature_level() >= model::level::IAM;
-        let is_suspect = is_login && claims.outlasts(now, lifetime);
+        // tokens, which last longer and never leave the gateway.
+        let is_suspect = !is_delegated && claims.outlasts(now, lifetime);
         let log_time_ahead = if is_suspect { self.node.log_time_ahead() } else { 0 };
         claims.is_misdated(now, lifetime, log_time_ahead)
     }

@@ -61,13 +61,7 @@ impl Services {
         let view = directory.linearizable_view().await?;
         let is_retry = read::recorded_reply(&*view, &request)?.is_some();
         if !is_retry {
-            // Tokens expire by the date. Below this feature level the log records no dates, and its own time stands in.
-            let now = if directory.feature_level() >= model::level::DATES {
-                self.node.date()
-            } else {
-                directory.time(self.node.now()).assumed_date()
-            };
-            let kind = read::token(&*view, &hash, now)?;
+            let kind = read::token(&*view, &hash, self.node.date())?;
             let is_console_token = matches!(kind, TokenKind::Console(_));
             if is_console_token != message.console {
                 return Err(read::invalid_token().into());

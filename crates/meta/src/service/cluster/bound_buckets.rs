@@ -14,8 +14,7 @@ impl Services {
         &self,
         partition: &Partition,
     ) -> Result<(), RequestError> {
-        let is_due =
-            (level::BUCKET_CONFIGS..level::BOUND_POLICIES).contains(&partition.feature_level());
+        let is_due = partition.feature_level() < level::BOUND_POLICIES;
         if !is_due
             || read::policies_bind(&*self.node.directory().local_view())? == PoliciesBind::All
         {

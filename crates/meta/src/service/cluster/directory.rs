@@ -13,8 +13,7 @@ use crate::{
 };
 use model::{
     Administrative, ChunkName, ClusterId, ClusterMap, Error, ErrorKind, PartitionId, Policy, SetId,
-    Subject, Vitals, Volume, VolumeId, VolumeReport, Worker, error_condition::cluster_needs_level,
-    level,
+    Subject, Vitals, Volume, VolumeId, VolumeReport, Worker, level,
 };
 use proto::v1::{self, heartbeat_request::Report, heartbeat_response::Noted};
 use state::{Command, CommandResponse, OpenVolume, RegisterVolume, VolumeMark};
@@ -43,16 +42,17 @@ impl Services {
         Ok(self.node.registry.map()?)
     }
 
-    pub(crate) async fn register_volume(
+    /// Chunk servers of release 0.5 register a volume with a class under this name.
+    pub(crate) async fn register_volume_kind(
         &self,
         message: v1::RegisterVolumeRequest,
     ) -> Result<v1::RegisterVolumeResponse, RequestError> {
-        self.register_volume_kind(message).await
+        self.register_volume(message).await
     }
 
     /// Registers a new volume, or one whose server has started again, and returns its number. A volume's *kind* is its
     /// class, and whether it is remote.
-    pub(crate) async fn register_volume_kind(
+    pub(crate) async fn register_volume(
         &self,
         message: v1::RegisterVolumeRequest,
     ) -> Result<v1::RegisterVolumeResponse, RequestError> {
@@ -96,10 +96,7 @@ impl Services {
         let trouble = is_remote.then(|| "its server has just started".to_owned());
         let command = match kind {
             Some(kind) => Command::OpenKind { volume, kind },
-            None if self.node.directory().feature_level() >= level::MAINTENANCE => {
-                Command::OpenVolume(volume)
-            }
-            None => Command::RegisterVolume(volume.volume),
+            None => Command::OpenVolume(volume),
         };
         let reply = self.propose(self.node.directory(), &message.request_id, command).await?;
         let CommandResponse::Volume { id } = reply else { return Err(unexpected_result(reply)) };
@@ -221,7 +218,7 @@ impl Services {
             time: time.unwrap_or(0),
             noted: replies.noted,
             wake: replies.wake,
-            wakes_disks: self.node.directory().feature_level() >= level::DISK_SLEEP,
+            wakes_disks: true,
             scrub,
             era: Some(generation),
             to_remember: rollback.to_remember,
@@ -242,13 +239,9 @@ impl Services {
     ) -> Result<(), Error> {
         let id = VolumeId(report.id);
         replies.has_registered_volume = true;
-        // A volume that registered before the cluster's upgrade has no recorded starts or drive. Reporting it as
-        // unknown makes it register again. That helps only with an upgraded server, and only those send their clock.
-        let is_server_upgraded = report.clock > 0;
-        if is_server_upgraded
-            && self.node.directory().feature_level() >= level::MAINTENANCE
-            && volume.standing.drive.is_none()
-        {
+        // An older store has no record of a volume's starts and drive. Reporting the volume as unknown makes it register
+        // again.
+        if report.clock > 0 && volume.standing.drive.is_none() {
             replies.unknown.push(report.id);
         }
         let mut vitals: Vitals = report.vitals.map(Into::into).unwrap_or_default();
@@ -301,12 +294,6 @@ impl Services {
         message: v1::SetVolumeRequest,
     ) -> Result<v1::Empty, RequestError> {
         let administrative = Administrative::try_from(message.administrative())?;
-        let level = self.node.directory().feature_level();
-        if administrative == Administrative::Draining && level < level::MAINTENANCE {
-            // Leaders of older releases would move nothing.
-            self.node.directory().check_is_leader()?;
-            return Err(cluster_needs_level(level::MAINTENANCE, level).into());
-        }
         if administrative == Administrative::Out && !message.force {
             self.check_volume_is_down(VolumeId(message.id)).await?;
         }
@@ -439,7 +426,7 @@ impl Services {
         let (map, goals) = self.node.registry.map_and_goals()?;
         let goals = Some(Arc::unwrap_or_clone(goals).into());
         let time = self.node.cluster_time().unwrap_or(0);
-        let small_bytes = self.announced_inline_limit();
+        let small_bytes = self.inline_limit();
         let view = self.node.directory().local_view();
         let level = state::read::status(&*view)?.feature_level;
         // The list of clock steps can be long. Daemons and clients keep fetching the map from any node, and do not need

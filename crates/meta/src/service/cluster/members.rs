@@ -17,33 +17,16 @@ use crate::{
 use diagnosis::{is_loopback, outage::SetOutage};
 use model::{
     Error, ErrorKind, MAX_VOTERS, Members, MembersReport, NodeId, SetId, SetLayout, Subject,
-    error_condition::{cluster_needs_level, join_clock_skew},
-    level,
+    error_condition::join_clock_skew,
 };
 use proto::v1;
 use state::read;
-use std::{
-    collections::BTreeSet,
-    sync::{Arc, atomic::Ordering},
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 impl Services {
     pub(super) async fn latest_layout(&self) -> Result<Arc<SetLayout>, RequestError> {
         let view = self.node.directory().linearizable_view().await?;
         Ok(read::set_layout(&*view).map(Arc::new)?)
-    }
-
-    /// Rejects a call that needs a higher feature level. An upgrade raises the directory last, so all partitions have
-    /// at least the directory's level.
-    pub(super) fn check_cluster_level(&self, needed: u32) -> Result<(), Error> {
-        let level = self.node.directory().feature_level();
-        if level >= needed {
-            return Ok(());
-        }
-        if self.node.admission.awaits_upgrade.load(Ordering::Relaxed) {
-            return Err(Error::unavailable("the cluster is still starting"));
-        }
-        Err(cluster_needs_level(needed, level))
     }
 
     pub(crate) async fn get_members(
@@ -61,7 +44,6 @@ impl Services {
     ) -> Result<Members, RequestError> {
         let _guard = self.node.workers.membership_lock.lock().await;
         let layout = self.latest_layout().await?;
-        self.check_cluster_level(if set == SetId::FIRST { level::MEMBERS } else { level::SETS })?;
         let expected = layout.sets.get(&set).map(|set| set.members.clone()).unwrap_or_default();
         let mut members = expected.clone();
         change(&layout, &mut members)?;
@@ -73,6 +55,7 @@ impl Services {
         Ok(members)
     }
 
+    /// Nodes of release 0.5 join a further set under this name.
     pub(crate) async fn join_set(
         &self,
         joiner: v1::JoinRequest,

@@ -21,7 +21,7 @@ use futures::{
 };
 use model::{
     Administrative, BlobId, ClusterMap, Error, ErrorKind, Liveness, Losses, PartitionId, Recovery,
-    RecoveryNote, Subject, VolumeId, level,
+    RecoveryNote, Subject, VolumeId,
 };
 use proto::v1::{
     self,
@@ -147,13 +147,11 @@ impl Services {
     ) -> Result<v1::Empty, RequestError> {
         let recovery = self.recovery(PartitionId::DIRECTORY.0).await?.ok_or_else(never_restored)?;
         let directory = self.node.directory();
-        if directory.feature_level() >= level::RECOVERY_STEPS {
-            let map = self.node.registry.logged_map()?;
-            let volumes = message.volumes.into_iter().map(VolumeId);
-            let salvaged = Some(volumes.filter(|id| map.volume(*id).is_some()).collect());
-            let note = RecoveryNote { era: recovery.era, losses: Losses::None, salvaged };
-            self.propose(directory, &message.request_id, Command::NoteRecovery(note)).await?;
-        }
+        let map = self.node.registry.logged_map()?;
+        let volumes = message.volumes.into_iter().map(VolumeId);
+        let salvaged = Some(volumes.filter(|id| map.volume(*id).is_some()).collect());
+        let note = RecoveryNote { era: recovery.era, losses: Losses::None, salvaged };
+        self.propose(directory, &message.request_id, Command::NoteRecovery(note)).await?;
         Ok(v1::Empty {})
     }
 

@@ -1,7 +1,7 @@
 //! The `Membership` service: replica sets, and the moves of partitions between them.
 
 use crate::{consensus::partition::RequestError, service::Services};
-use model::{Error, level};
+use model::Error;
 use proto::v1;
 
 impl Services {
@@ -20,7 +20,6 @@ impl Services {
             .ok_or_else(|| Error::invalid("the request names no change of the sets"))?;
         let guard = self.node.workers.membership_lock.lock().await;
         let layout = self.latest_layout().await?;
-        self.check_cluster_level(level::SETS)?;
         let new_layout = if request.plan {
             self.node.plan_order(&layout, order).await?
         } else {

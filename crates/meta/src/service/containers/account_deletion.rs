@@ -2,8 +2,8 @@
 //!
 //! - A user could bring a deleted account back, without its quota, by creating a container. So an account with a quota
 //!   can be deleted only when it has no identities left.
-//! - An account without a quota may still have users, because programs of earlier releases delete such accounts. These
-//!   users are suspended, so that they cannot reach the buckets of a later tenant with the same account name.
+//! - An account without a quota may still have users. They are suspended, so that they cannot reach the buckets of a
+//!   later tenant with the same account name.
 //! - That later tenant must not get what other accounts have granted to the name, so these grants are suspended too.
 //!
 //! An *identity* is a user, IAM role, group, policy or OIDC provider. Identities and suspensions are in the directory.
@@ -13,7 +13,7 @@ use crate::{
     node::foreign::{Freshness, PartitionRead},
     service::Services,
 };
-use model::{AccountName, Error, ErrorKind, IdentityKind, IdentityName, Subject, UserName, level};
+use model::{AccountName, Error, ErrorKind, IdentityKind, IdentityName, Subject, UserName};
 use proto::v1;
 use state::{Command, SetSuspended, SuspensionTarget, read};
 
@@ -30,11 +30,7 @@ impl Services {
         partition: &Partition,
         account: &AccountName,
     ) -> Result<(), RequestError> {
-        // A leader of an earlier release may not serve the catch-up.
-        let can_catch_up = partition.feature_level() >= level::IAM;
-        if can_catch_up {
-            self.catch_up(self.node.directory()).await?;
-        }
+        self.catch_up(self.node.directory()).await?;
         let quota = read::account_quota(&*partition.local_view(), account);
         let has_quota = quota?.is_some();
         let has_identities = self.check_identities(account, has_quota)?;
@@ -47,8 +43,7 @@ impl Services {
             let obstacle = "has a mirror: first run `cairn replication stop --all -a ACCOUNT`";
             return Err(conflict(account, obstacle));
         }
-        let freshness = if can_catch_up { Freshness::Confirmed } else { Freshness::Local };
-        if has_quota && self.has_containers(account, freshness).await? {
+        if has_quota && self.has_containers(account).await? {
             let obstacle = "has a quota, and buckets that it does not list: run \
                 `cairn account refresh --all`, and delete them";
             return Err(conflict(account, obstacle));
@@ -61,15 +56,12 @@ impl Services {
             self.delete_providers(account).await?;
         }
         // This comes last: an account without a record counts as deleted once its grants are suspended.
-        if self.node.directory().feature_level() >= level::SUSPENSIONS {
-            self.suspend(SuspensionTarget::Grants(account.clone())).await?;
-        }
+        self.suspend(SuspensionTarget::Grants(account.clone())).await?;
         Ok(())
     }
 
     /// Rejects the deletion if one of the account's identities prevents it, and otherwise returns whether any remain.
-    /// With a quota, every identity prevents it. Without one, an IAM role does, and so does a user if the cluster
-    /// cannot suspend users yet.
+    /// With a quota, every identity prevents it. Without one, an IAM role does.
     fn check_identities(
         &self,
         account: &AccountName,
@@ -84,22 +76,14 @@ impl Services {
             if kind == IdentityKind::Role {
                 return Err(conflict(account, &format!("has {}", remedy(&name))));
             }
-            let can_suspend = self.node.directory().feature_level() >= level::SUSPENSIONS;
-            if kind == IdentityKind::User && !can_suspend {
-                let obstacle = format!("has {}, or run `cairn cluster upgrade`", remedy(&name));
-                return Err(conflict(account, &obstacle));
-            }
             has_identities = true;
         }
         Ok(has_identities)
     }
 
     /// Searches all partitions, so it also finds containers that the account does not list.
-    async fn has_containers(
-        &self,
-        account: &AccountName,
-        freshness: Freshness,
-    ) -> Result<bool, RequestError> {
+    async fn has_containers(&self, account: &AccountName) -> Result<bool, RequestError> {
+        let freshness = Freshness::Confirmed;
         let first_page = [PartitionRead::Containers(account.clone(), None)];
         for mut partition in self.node.read_all(&first_page, freshness).await? {
             let mut after = None;

@@ -11,7 +11,7 @@ use crate::{
 use kvstore::Read;
 use model::{
     Account, AccountName, AccountNumber, DEFAULT_ACCOUNT, Error, ErrorKind, IdentityKind,
-    PartitionId, Properties, Subject, level, text::shell_word,
+    PartitionId, Properties, Subject, text::shell_word,
 };
 use state::{Command, Date, read};
 
@@ -97,11 +97,7 @@ impl Services {
         if !self.exists_in_directory(account)? {
             return Ok(false);
         }
-        let directory = self.node.directory();
-        // A leader of an earlier release may not serve the catch-up.
-        if directory.feature_level() >= level::IAM {
-            Box::pin(self.catch_up(directory)).await?;
-        }
+        Box::pin(self.catch_up(self.node.directory())).await?;
         self.exists_in_directory(account)
     }
 
@@ -143,13 +139,11 @@ impl Services {
     /// Whether the local replica of the directory shows that an account is in use. The last step of a deletion suspends
     /// the grants to the account's name.
     fn exists_in_directory(&self, account: &AccountName) -> Result<bool, RequestError> {
-        let directory = self.node.directory();
-        let view = directory.local_view();
+        let view = self.node.directory().local_view();
         // The directory numbers an account when it gets its first identity or KMS key.
         let numbered = read::account_of(&*view, AccountNumber::of(account))?;
         let has_had_identities = numbered.as_ref() == Some(account);
-        let may_be_deleted = directory.feature_level() < level::SUSPENSIONS
-            || read::are_grants_suspended(&*view, account)?;
+        let may_be_deleted = read::are_grants_suspended(&*view, account)?;
         // After a deletion, an active user or an IAM role shows that the name is in use again: a deletion leaves
         // neither.
         Ok((has_had_identities && !may_be_deleted)

@@ -1,8 +1,8 @@
 //! The reservations of bucket names (`Claim`). In S3 a bucket's name is unique in the cluster, while several accounts
 //! can have a container of the same name.
 //!
-//! A name belongs to the account that has reserved it. From feature level 13 on, a name without a reservation belongs to
-//! its oldest container, so neither an earlier release nor a failed reservation leaves the name of a bucket free.
+//! A name belongs to the account that has reserved it. A name without a reservation belongs to its oldest container, so
+//! neither an older store nor a failed reservation leaves the name of a bucket free.
 
 use crate::{
     consensus::partition::{Partition, RequestError},
@@ -12,7 +12,6 @@ use crate::{
 use futures::FutureExt;
 use model::{
     AccountName, Claim, ContainerId, ContainerName, Error, PartitionId, RequestId, SYSTEM_ACCOUNT,
-    level,
 };
 use proto::v1;
 use state::{ClaimBucket, Command, CommandResponse, read};
@@ -48,9 +47,6 @@ impl Services {
         bucket: &ContainerName,
         requester: &AccountName,
     ) -> Result<Option<ClaimBucket>, RequestError> {
-        if partition.feature_level() < level::BUCKET_NAMES {
-            return Ok(None);
-        }
         let stored = read::claim(&*partition.linearizable_view().await?, bucket);
         let stored = stored?;
         if let Some(stored) = &stored
@@ -159,7 +155,7 @@ impl Services {
         if account.as_str() == SYSTEM_ACCOUNT || !is_s3_name(bucket) {
             return;
         }
-        let Some(partition) = self.partition_of_name(bucket) else { return };
+        let Ok(partition) = self.node.partition_id(Claim::slot(bucket)) else { return };
         let stored = within_timeout(self.stored_claim(bucket, Freshness::Local)).await;
         // S3's CreateBucket has made the reservation itself.
         if let Ok(Some(stored)) = stored
@@ -207,8 +203,6 @@ impl Services {
         account: &AccountName,
         bucket: &ContainerName,
     ) -> Option<Claim> {
-        // Below feature level 13 there is nothing to release.
-        self.partition_of_name(bucket)?;
         let Ok(Some(owner)) = within_timeout(self.confirmed_owner_of_name(bucket)).await else {
             return None;
         };
@@ -223,7 +217,7 @@ impl Services {
 
     /// Releases the name of a deleted container. A failure is only logged: the reservation can be replaced after a minute.
     pub(super) async fn release_name(&self, bucket: &ContainerName, claim: Claim) {
-        let Some(partition) = self.partition_of_name(bucket) else { return };
+        let Ok(partition) = self.node.partition_id(Claim::slot(bucket)) else { return };
         // If another account has a container of this name, renew the reservation instead. That container would
         // otherwise get the name at once, and the owner could not create its bucket again.
         let others = within_timeout(self.oldest_containers(bucket)).await;
@@ -251,14 +245,6 @@ impl Services {
         if let Err(error) = within_timeout(release).await {
             tracing::info!(%bucket, %error, "cannot release the name of a deleted bucket");
         }
-    }
-
-    /// The partition of a name's reservation; `None` below feature level 13, where only S3 reserves names.
-    fn partition_of_name(&self, bucket: &ContainerName) -> Option<PartitionId> {
-        let id = self.node.partition_id(Claim::slot(bucket)).ok()?;
-        // Without a local replica of that partition, the directory's feature level stands in for its level.
-        let replica = self.node.readable(id).unwrap_or_else(|| self.node.directory());
-        (replica.feature_level() >= level::BUCKET_NAMES).then_some(id)
     }
 
     pub(crate) fn new_request_id(&self) -> Vec<u8> {

@@ -2,11 +2,7 @@
 
 use crate::{
     consensus::partition::RequestError,
-    service::{
-        Services,
-        auth::policy_checks::{check_bucket_policy, confirmed_level},
-        parse_container, unexpected_result,
-    },
+    service::{Services, parse_container, unexpected_result},
 };
 use proto::{convert::document_kind_from, v1};
 use state::{Command, CommandResponse, PutDocument, read};
@@ -19,8 +15,6 @@ impl Services {
         let (_, name, id) = parse_container(&message.account, &message.container)?;
         let kind = document_kind_from(message.kind)?;
         self.check_replica_document(&id, &name, kind, message.document.as_deref()).await?;
-        let level = confirmed_level(self.node.partition_for_container(&id)?).await?;
-        check_bucket_policy(level, kind, message.document.as_deref())?;
         let is_deletion = message.document.is_none();
         let command = Command::PutDocument(PutDocument {
             container: id,

@@ -20,7 +20,7 @@ use proto::{
 use s3::archive;
 use state::{
     Command, CommandResponse, CreateSnapshot, DiscardSnapshot, DropImported, ImportBody,
-    ImportExtras, ImportObject, ImportVersion, PublishSnapshot, SelectedParts,
+    ImportExtras, ImportObject, PublishSnapshot, SelectedParts,
 };
 use std::mem::take;
 
@@ -123,7 +123,7 @@ impl Services {
         let timeline = timeline_from(message.timeline.filter(|_| level >= level::TIMELINES))?;
         let properties = properties_from(message.properties)?;
         let extras = ImportExtras { protection, timeline };
-        let command = import_command(level, target, entry, body, properties, extras);
+        let command = import_command(target, entry, body, properties, extras);
         self.propose_write(partition, &message.request_id, command, quota_account).await?;
         Ok(v1::Empty {})
     }
@@ -186,9 +186,8 @@ impl Services {
     }
 }
 
-/// The command that writes a version into a snapshot's target, for a partition at this feature level.
+/// The command that writes a version into a snapshot's target.
 fn import_command(
-    level: u32,
     (container, job): (ContainerId, JobId),
     entry: ObjectEntry,
     body: ImportBody,
@@ -196,22 +195,6 @@ fn import_command(
     extras: ImportExtras,
 ) -> Command {
     let ObjectEntry { version, created, modified, delete_at, .. } = entry;
-    if level < level::VERSIONS && extras.protection.is_empty() {
-        let ObjectEntry { name: object, policy, mime_type, .. } = entry;
-        return Command::ImportVersion(Box::new(ImportVersion {
-            container,
-            job,
-            object,
-            version,
-            body,
-            created,
-            modified,
-            policy,
-            mime_type,
-            delete_at,
-            properties,
-        }));
-    }
     // Only callers that support version ids send tags. Such a caller sends no id for the null version of a container
     // that never had version ids.
     let caller_supports_ids = entry.tags.is_some();

@@ -16,8 +16,7 @@ use crate::{
 use cipher::{DataKey, KeyId, StreamId, StreamKey, WrappingKey};
 use model::{
     AccountName, Action, ContainerId, DocumentKind, Encryption, Error, ErrorKind, KeyHolder,
-    KmsKey, KmsKeyRef, ObjectName, Subject, UploadId, error_condition::cluster_needs_level,
-    iam::AccountNumber, level,
+    KmsKey, KmsKeyRef, ObjectName, Subject, UploadId, iam::AccountNumber,
 };
 use proto::{
     convert::{lookup_from, part_number},
@@ -81,11 +80,6 @@ impl Services {
             None => PartitionRead::Bucket(container),
         };
         let partition = self.read_for_key(&container, wanted).await?;
-        if partition.level < level::AUTHENTICATED_ENCRYPTION {
-            return Err(
-                cluster_needs_level(level::AUTHENTICATED_ENCRYPTION, partition.level).into()
-            );
-        }
         if let Some(upload) = upload {
             let part = part_number(message.part_number)?;
             let page = read::list_parts(&*partition.view, &container, &name, &upload, 0, 0);

@@ -89,7 +89,7 @@ impl Services {
                 check_frozen(&container, now)?;
                 self.check_container_quota(&*view, &container, &object)?;
                 let offer = InlineOffer { map: &map, policy, size: object.size, request_bytes };
-                let backlog_guard = self.admit_offer(partition, offer).await?;
+                let backlog_guard = self.admit_offer(offer).await?;
                 Ok((backlog_guard, container.incarnation, policy))
             };
             let reply = match admitted.await {
@@ -158,7 +158,7 @@ impl Services {
             read::show_snapshot_target(&*view, &id, &job)?;
             let policy = goals.choose_policy(&map, Some(&entry.policy), None, None)?;
             let offer = InlineOffer { map: &map, policy, size: entry.size, request_bytes };
-            self.admit_offer(partition, offer).await
+            self.admit_offer(offer).await
         };
         match admitted.await {
             Ok(_backlog_guard) => {
@@ -177,12 +177,8 @@ impl Services {
         Ok(self.respond(partition, Outcome::Imported(v1::Empty {})))
     }
 
-    async fn admit_offer(
-        &self,
-        partition: &Partition,
-        offer: InlineOffer<'_>,
-    ) -> Result<BacklogGuard<'_>, DeclineReason> {
-        self.accept_inline(partition, offer).await?.map_err(DeclineReason::AsChunks)
+    async fn admit_offer(&self, offer: InlineOffer<'_>) -> Result<BacklogGuard<'_>, DeclineReason> {
+        self.accept_inline(offer).await?.map_err(DeclineReason::AsChunks)
     }
 
     fn check_container_quota(
@@ -227,7 +223,7 @@ impl Services {
     pub(super) fn respond(&self, partition: &Partition, outcome: Outcome) -> v1::SmallResponse {
         v1::SmallResponse {
             outcome: Some(outcome),
-            small_bytes: self.inline_limit(partition),
+            small_bytes: self.inline_limit(),
             log_time: partition.time(self.node.now()).as_micros(),
             policy: String::new(),
         }

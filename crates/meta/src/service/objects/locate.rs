@@ -129,8 +129,7 @@ impl Services {
         Err(keeps_changing_error(&name))
     }
 
-    /// The same as [`Self::show_object`]. It is a separate RPC so that older metadata nodes reject the lookups that
-    /// they would misinterpret.
+    /// The same as [`Self::show_object`]. Clients of release 0.5 use both names.
     pub(crate) async fn show_revision(
         &self,
         message: v1::LocateRequest,
@@ -138,7 +137,7 @@ impl Services {
         self.show_object(message).await
     }
 
-    /// The same as [`Self::locate`], and a separate RPC for the same reason as [`Self::show_revision`].
+    /// The same as [`Self::locate`]. Clients of release 0.5 use both names.
     pub(crate) async fn locate_revision(
         &self,
         message: v1::LocateRequest,

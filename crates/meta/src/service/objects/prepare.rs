@@ -14,7 +14,7 @@ use crate::{
 use model::{
     AccountName, BlobId, Class, ClusterMap, ContainerId, Error, ErrorKind, Goals, JobId, Method,
     ObjectName, Policy, PolicyName, ReplicaRefusal, Subject, VolumeId, WriteId,
-    error_condition::volumes_stay_down, level,
+    error_condition::volumes_stay_down,
 };
 use placement::Placement;
 use proto::v1;
@@ -160,10 +160,8 @@ impl Services {
             self.place_metachunks(&map, &goals, &policy, terms.class.clone(), message)?;
         let width = policy.method.width();
         let placed: BTreeSet<_> = placements.iter().flat_map(all_volumes).collect();
-        // Metadata nodes of earlier releases reject a proof with terms.
-        let terms = (partition.feature_level() >= level::REENCODING).then_some(&terms);
         Ok(v1::PrepareResponse {
-            upload: self.upload_proof(&blob, &id, container.incarnation, terms),
+            upload: self.upload_proof(&blob, &id, container.incarnation, &terms),
             capabilities: self.write_capabilities(&blob, placed.iter().copied()),
             capability_seconds: self.capability_seconds(),
             blob: blob.0.to_vec(),

@@ -9,9 +9,7 @@ use crate::{
     service::{Services, auth::rights::RequestChecks},
 };
 use kvstore::Read;
-use model::{
-    AccountName, Container, ErrorKind, ObjectName, Quota, Subject, UploadId, Usage, level,
-};
+use model::{AccountName, Container, ErrorKind, ObjectName, Quota, Subject, UploadId, Usage};
 use proto::v1;
 use state::{Command, CommandResponse, Date, Failure, WithinQuota, read};
 use tokio::time::Instant;
@@ -55,9 +53,8 @@ impl Services {
         command: Command,
         quota_account: Option<AccountName>,
     ) -> Result<CommandResponse, RequestError> {
-        let account = quota_account.filter(|_| partition.feature_level() >= level::QUOTAS);
         // There is nothing to check if no quota applies, or if the command is not one that quotas limit.
-        let Some((account, growth)) = account.zip(command.growth()) else {
+        let Some((account, growth)) = quota_account.zip(command.growth()) else {
             return self.propose(partition, request_id, command).await;
         };
         let started = Instant::now();

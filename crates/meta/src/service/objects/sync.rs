@@ -49,7 +49,7 @@ impl Services {
                 let size = bytes.len() as u64;
                 let offer =
                     InlineOffer { map: &map, policy: map.policy(policy)?, size, request_bytes };
-                match self.accept_inline(partition, offer).await? {
+                match self.accept_inline(offer).await? {
                     Ok(guard) => Some(guard),
                     Err(why) => return self.decline(partition, DeclineReason::AsChunks(why)),
                 }

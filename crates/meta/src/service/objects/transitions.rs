@@ -12,7 +12,7 @@ use crate::{
 use kvstore::Read;
 use model::{
     ClusterMap, ContainerId, Encoding, Error, ErrorKind, Lookup, Object, ObjectEntry, Policy,
-    PolicyName, Subject, Version, error_condition::cluster_needs_level, level,
+    PolicyName, Subject, Version,
 };
 use proto::{
     convert::{conditions_from, which_from},
@@ -43,9 +43,6 @@ impl Services {
         }
         let partition = self.node.partition_for_container(&container)?;
         let view = partition.linearizable_view().await?;
-        if partition.feature_level() < level::REENCODING {
-            return Err(cluster_needs_level(level::REENCODING, partition.feature_level()).into());
-        }
         self.catch_up_with_policy(Some(&message.policy)).await?;
         let requested: PolicyName = message.policy.parse()?;
         let plans = message

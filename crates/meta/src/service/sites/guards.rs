@@ -157,9 +157,7 @@ impl Services {
         name: &str,
     ) -> Result<(), RequestError> {
         let directory = self.node.directory();
-        if directory.feature_level() >= model::level::SITES {
-            self.catch_up(directory).await?;
-        }
+        self.catch_up(directory).await?;
         let sites = read::sites(&*directory.local_view(), Some(AccountNumber::of(account)));
         let is_stored = sites?.remotes.iter().any(|it| it.name == name);
         if !is_stored && self.node.reports.remotes.rule_out(name, account)? {
@@ -181,9 +179,7 @@ impl Services {
     /// Rejects clearing the listing of a mirrored account. The mirror would conclude that all buckets were deleted.
     pub(crate) async fn check_may_flush(&self, account: &AccountName) -> Result<(), RequestError> {
         let directory = self.node.directory();
-        if directory.feature_level() >= model::level::SITES {
-            self.catch_up(directory).await?;
-        }
+        self.catch_up(directory).await?;
         if self.is_mirrored(account)? {
             return Err(conflict(format!(
                 "account {account} has a mirror, which needs the list of its buckets: first run \

@@ -19,7 +19,7 @@ use crate::{
 };
 use model::{
     AccountName, Error, ErrorKind, IdentityKind, IdentityName, KeyHash, Role, Sealed, Suspension,
-    UserName, level,
+    UserName,
     sites::{
         AccountMirror, MirrorRole, SharedChange, SharedItem, SharedMark, SharedName, SharedOutcome,
         SharedState,
@@ -41,9 +41,6 @@ struct Import {
     previous: Option<SharedItem>,
     /// The restrictions that this site has added to its copy.
     restrictions: Vec<Restriction>,
-    /// Whether the cluster has feature level 14. Below it, no restriction is recorded, and the users of a suspended
-    /// account are suspended one by one.
-    has_one_writer: bool,
 }
 
 impl Import {
@@ -60,10 +57,10 @@ impl Import {
     }
 
     fn with_restrictions(&self, share: Share) -> SetSite {
-        if self.has_one_writer && !self.restrictions.is_empty() {
-            SetSite::ShareRestricted(Box::new(share), self.restrictions.clone())
-        } else {
+        if self.restrictions.is_empty() {
             SetSite::Share(Box::new(share))
+        } else {
+            SetSite::ShareRestricted(Box::new(share), self.restrictions.clone())
         }
     }
 
@@ -72,10 +69,6 @@ impl Import {
     fn take_account_suspension(&self, item: &mut SharedItem) -> Option<Command> {
         let SharedItem::User { suspension, .. } = item else { return None };
         if *suspension == Some(Suspension::User) {
-            return None;
-        }
-        if !self.has_one_writer {
-            *suspension = suspension.map(|_| Suspension::User);
             return None;
         }
         let AccountMirror { account, order, .. } = self.mirror.clone();
@@ -348,7 +341,6 @@ impl Services {
             local: read::shared_item(&*view, &account, &name)?,
             previous: read::shared_source(&*view, &account, &name)?,
             restrictions: read::restrictions(&*view, &account, &name)?,
-            has_one_writer: self.node.directory().feature_level() >= level::ONE_WRITER,
             name,
         })
     }

@@ -9,9 +9,8 @@ use crate::{
 };
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use model::{AccountName, ContainerName, Error, ErrorKind, Subject, VolumeId, VolumeReport, level};
+use model::{AccountName, ContainerName, Error, ErrorKind, Subject, VolumeId, VolumeReport};
 use proto::v1::{self, small_response::Outcome};
-use state::Command;
 use std::{sync::Arc, time::Duration};
 
 pub(super) const QUOTA: usize = 100_000;
@@ -61,13 +60,7 @@ pub(crate) fn request_id() -> Vec<u8> {
 }
 
 impl InlineFixture {
-    pub(super) async fn start() -> Self {
-        let fixture = Self::start_at(level::SMALL_OBJECTS).await;
-        assert_eq!(fixture.announced_limit().await, 16 << 10);
-        fixture
-    }
-
-    pub(crate) async fn start_at(level: u32) -> Self {
+    pub(crate) async fn start() -> Self {
         let cluster = NodeCluster::new(1);
         cluster.free.set(1 << 40);
         let nodes = cluster.start().await;
@@ -83,8 +76,6 @@ impl InlineFixture {
             };
             services.register_volume(volume).await.unwrap();
         }
-        let upgrade = Command::RaiseFeatureLevel { level };
-        data_partition(&services.node).propose(services.node.now(), None, upgrade).await.unwrap();
         let container = v1::CreateContainerRequest {
             account: "a".into(),
             container: "c".into(),
@@ -94,7 +85,9 @@ impl InlineFixture {
         };
         services.create_container(container, None).await.unwrap();
         let packer = Some(services.node.attach(Arc::new(FullPacker)));
-        Self { cluster, services, packer, nodes }
+        let fixture = Self { cluster, services, packer, nodes };
+        assert_eq!(fixture.announced_limit().await, 16 << 10);
+        fixture
     }
 
     pub(super) async fn announced_limit(&self) -> u32 {

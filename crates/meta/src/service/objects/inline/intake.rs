@@ -4,12 +4,11 @@
 //! into a *pack* on the volumes. So the leader accepts it only while packing works and keeps up.
 
 use crate::{
-    consensus::partition::Partition,
     node::backlog::{BacklogGuard, MAX_UNPACKED_BYTES},
     service::Services,
     storage::fence,
 };
-use model::{ClusterMap, Error, MAX_SMALL_BYTES, PartitionId, Policy, Worker, level};
+use model::{ClusterMap, Error, MAX_SMALL_BYTES, Policy, Worker};
 
 /// Maximum size of a request with its inline data, so that its command fits into a log entry.
 const MAX_REQUEST_BYTES: usize = 192 << 10;
@@ -20,7 +19,7 @@ const LATER_COPIES: u64 = 3;
 /// Why an object must be written as chunks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ChunksReason {
-    /// Inline data is disabled by the setting, by the feature level, or because no packer runs.
+    /// Inline data is disabled by the setting, or because no packer runs.
     Off,
     TooLarge,
     /// Too few volumes accept chunks of the policy. `Prepare` returns the details.
@@ -62,32 +61,23 @@ pub(crate) struct InlineOffer<'a> {
 }
 
 impl Services {
-    /// The largest object that a partition accepts inline while no resource is short.
-    pub(super) fn inline_limit(&self, partition: &Partition) -> u32 {
-        let can_pack = partition.feature_level() >= level::SMALL_OBJECTS && self.node.has_packer();
-        if can_pack { self.node.config.small_bytes.min(MAX_SMALL_BYTES) as u32 } else { 0 }
-    }
-
-    /// The limit that is published in the map: the lowest of all data partitions.
-    pub(crate) fn announced_inline_limit(&self) -> u32 {
-        // With replica sets, this node may hold no data partition. The directory can stand in for them, because sets
-        // form only after all partitions are upgraded.
-        if self.node.has_sets() {
-            return self.inline_limit(self.node.directory());
+    /// The largest object that this node accepts inline while no resource is short.
+    pub(crate) fn inline_limit(&self) -> u32 {
+        if self.node.has_packer() {
+            self.node.config.small_bytes.min(MAX_SMALL_BYTES) as u32
+        } else {
+            0
         }
-        let data = self.node.partitions.values().filter(|p| p.id() != PartitionId::DIRECTORY);
-        data.map(|partition| self.inline_limit(partition)).min().unwrap_or(0)
     }
 
     /// Reserves room for an object in the log's backlog until the guard is dropped, or says why the object must be
     /// written as chunks.
     pub(crate) async fn accept_inline(
         &self,
-        partition: &Partition,
         offer: InlineOffer<'_>,
     ) -> Result<Result<BacklogGuard<'_>, ChunksReason>, Error> {
         let node = &self.node;
-        let limit = u64::from(self.inline_limit(partition));
+        let limit = u64::from(self.inline_limit());
         let unpacked_bytes = node.backlog.unpacked_bytes(|| self.count_unpacked_bytes())?;
         Ok(if limit == 0 {
             Err(ChunksReason::Off)
