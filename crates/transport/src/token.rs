@@ -112,8 +112,7 @@ impl TokenKey {
         SealingKey::new(blake3::derive_key("cairn sealing key v1", self.0[0].as_bytes()))
     }
 
-    /// Signs a token with these claims. With an access key, it has format 5, which releases below feature level 14
-    /// reject.
+    /// Signs a token with these claims. With an access key, it has format 5.
     pub fn mint(&self, claims: &Claims) -> String {
         let Some(KeyClaim { id, secret_version, sequence }) = &claims.access_key else {
             return self.sign(PLAIN, claims, &[]);
@@ -122,8 +121,7 @@ impl TokenKey {
         encoded.map(|encoded| self.sign(OF_ACCESS_KEY, claims, &encoded)).unwrap_or_default()
     }
 
-    /// Signs a token of format 2, which metadata nodes accept from feature level 12 on. With a TLS version, it has
-    /// format 3 and needs feature level 13. With a hidden source, it has format 4 and needs level 14.
+    /// Signs a token of format 2. With a TLS version, it has format 3, and with a hidden source format 4.
     pub fn mint_delegated(&self, claims: &Claims, delegation: &Delegation) -> String {
         // No format has both, and dropping the key would widen the token.
         if claims.access_key.is_some() {

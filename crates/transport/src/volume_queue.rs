@@ -32,7 +32,6 @@ impl VolumeQueue {
         }
     }
 
-    /// Releases before 0.5 report no queues.
     pub(crate) fn read_all(headers: &HeaderMap) -> Vec<Self> {
         let text = headers.get(QUEUES).and_then(|value| value.to_str().ok()).unwrap_or_default();
         text.split(' ').take(MAX_VOLUMES).filter_map(Self::parse).collect()

@@ -8,7 +8,7 @@
 //! the leader's clock when the entry was proposed.
 
 use super::partition::{Partition, RequestError};
-use model::{RequestId, clock::ClockSteps, level};
+use model::{RequestId, clock::ClockSteps};
 use state::{Command, read};
 
 /// The longest time for which a single node's log has no entry, in microseconds. After a restart, the time since the
@@ -43,9 +43,7 @@ impl Partition {
             return Ok(ClockSteps::default());
         }
         let mut steps = read::clock_steps(&*self.local_view())?;
-        if self.feature_level() >= level::DATES
-            && let Some(jump) = self.log_clock().clock_jump(clock)
-        {
+        if let Some(jump) = self.log_clock().clock_jump(clock) {
             steps.record(jump.from, jump.to);
         }
         Ok(steps)

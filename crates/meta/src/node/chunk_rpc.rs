@@ -10,7 +10,6 @@ use std::{
     time::Duration,
 };
 use tokio::time::{Instant, timeout};
-use tonic::Code;
 
 /// How long a chunk server may take to verify a chunk, or to list or delete a batch.
 const CALL_TIMEOUT: Duration = Duration::from_secs(60);
@@ -94,7 +93,6 @@ impl Node {
         {
             return response.suspects.iter().filter_map(|name| name.parse().ok()).collect();
         }
-        // The chunks are checked one by one, which also works with a chunk server of an older release.
         let check = |chunk| async move { self.looks_lost(volume, chunk).await.then_some(chunk) };
         join_all(chunks.into_iter().map(check)).await.into_iter().flatten().collect()
     }
@@ -126,19 +124,8 @@ impl Node {
         let max_age_millis = since.elapsed().as_millis() as u64;
         let request =
             v1::CheckFilesRequest { volume: volume.id.0, max_age_millis, paced: !is_urgent };
-        let response = self.call_volume(volume, |mut server| async move {
-            match server.check_files(request).await {
-                // A chunk server of an older release lacks this call, and lists its index unchecked. Treat that as
-                // done, so that a rolling upgrade is not blocked. `PermissionDenied` counts too, because a server's
-                // authenticator denies the calls that it does not know.
-                Err(status)
-                    if matches!(status.code(), Code::Unimplemented | Code::PermissionDenied) =>
-                {
-                    Ok(tonic::Response::new(v1::CheckFilesResponse { done: true }))
-                }
-                response => response,
-            }
-        });
+        let response =
+            self.call_volume(volume, |mut server| async move { server.check_files(request).await });
         Ok(response.await?.done)
     }
 

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::consensus::partition::Partition;
 use futures::future::join_all;
-use model::{PartitionId, level};
+use model::PartitionId;
 use openraft::{Instant, async_runtime::WatchReceiver};
 use proto::v1::{GetStatusRequest, LinkReport, NodeStatus, link_report::Fault};
 use std::{cmp::Reverse, ops::Range, time::Duration};
@@ -53,9 +53,7 @@ impl Node {
     pub async fn resign(&self) {
         self.failed_handovers.lock().clear();
         let resign = async |partition: &Partition| {
-            if partition.voter_count() >= MIN_VOTERS
-                && partition.feature_level() >= level::HANDOVERS
-            {
+            if partition.voter_count() >= MIN_VOTERS {
                 partition.yield_for(UNTIL_EXIT);
                 self.hand_over(partition).await;
             }
@@ -183,11 +181,8 @@ impl Node {
     }
 
     /// The voters that could lead instead of this node: first those with free space, then with the lowest penalty, and
-    /// then with the longest log. Empty if this node does not lead, or if nodes of older releases may be members.
+    /// then with the longest log. Empty if this node does not lead.
     pub(crate) fn successors(&self, partition: &Partition) -> Vec<u64> {
-        if partition.feature_level() < level::HANDOVERS {
-            return Vec::new();
-        }
         let metrics = partition.metrics();
         let (Some(matched), Some(responses)) = (metrics.replication, metrics.heartbeat) else {
             return Vec::new();

@@ -55,7 +55,7 @@ use crate::{
     seams::{PartitionStores, Seams},
     storage::{copies::CopyGate, free_space::SpaceMonitor, identity::NodeIdentity},
 };
-use model::{AccountName, ContainerId, NodeId, PartitionId, SetId, Slot, level};
+use model::{AccountName, ContainerId, NodeId, PartitionId, SetId, Slot};
 use parking_lot::Mutex;
 use std::{
     collections::BTreeMap,
@@ -222,13 +222,10 @@ impl Node {
         *self.workers.secret_shares.lock() = status;
     }
 
-    /// Whether this node is responsible for backups: it leads the directory, the feature level supports backups, and no
-    /// recovery is in progress.
+    /// Whether this node is responsible for backups: it leads the directory, and no recovery is in progress.
     pub fn makes_backups(&self) -> bool {
         let directory = self.directory();
-        directory.is_leader()
-            && directory.feature_level() >= level::MEMBERS
-            && directory.recovery().is_none()
+        directory.is_leader() && directory.recovery().is_none()
     }
 
     /// The time between a worker's passes.

@@ -28,9 +28,9 @@ impl PartitionHandle {
         self.partition.id()
     }
 
-    /// Whether packing is possible: this node leads the partition, and its feature level supports small objects.
+    /// Whether packing is possible: this node leads the partition.
     pub fn can_pack(&self) -> bool {
-        self.partition.is_leader() && self.partition.feature_level() >= level::SMALL_OBJECTS
+        self.partition.is_leader()
     }
 
     /// Runs the packer's worker, except while an operator has paused it. Never returns.

@@ -1,8 +1,7 @@
 //! Keeps conversions from lowering the redundancy of locked versions. A *conversion* stores a version's data anew, by
 //! packing, unpacking or re-encoding it. A version is *locked* while it is under retention or a legal hold.
 //!
-//! The workers ask before they copy data. From feature level 13 on, the state machine decides again when it applies
-//! the conversion; below that level, the last check is the one before the proposal.
+//! The workers ask before they copy data. The state machine decides again when it applies the conversion.
 //!
 //! A small object is *inline* (`Waiting`) until it is packed, and has no code meanwhile. Its redundancy counts as that
 //! of the *promised* code: the code with the most parity that its policy has had while objects waited.
@@ -11,7 +10,6 @@ use super::handle::to_error;
 use crate::node::packer::PartitionHandle;
 use model::{
     BlobId, Encoding, Error, ErrorKind, Extent, Method, Policy, PolicyName, SmallPlace, Subject,
-    level,
 };
 use state::{
     Command, CommandResponse, Conversion, Date, RatedConversion, VersionKey,
@@ -165,13 +163,13 @@ impl PartitionHandle {
         Ok(())
     }
 
-    /// Proposes a conversion, together with its effect if the state machine needs that and supports it.
+    /// Proposes a conversion, together with its effect if the state machine needs that.
     pub(super) async fn propose_conversion(
         &self,
         conversion: Conversion,
         effect: &Effect,
     ) -> Result<CommandResponse, Error> {
-        if !effect.needs_rating || self.partition.feature_level() < level::KEPT_REDUNDANCY {
+        if !effect.needs_rating {
             return self.propose(conversion.into()).await;
         }
         let weakened = effect.weakened.clone();

@@ -14,7 +14,7 @@ use crate::node::packer::{
 use model::{
     AccountName, Administrative, BlobId, ClusterMap, ContainerId, Error, ErrorKind, Extent,
     Failures, Goal, Method, Policy, PolicyName, ReencodeStatus, SmallPlace, Subject, Volume,
-    Worker, level,
+    Worker,
 };
 use placement::{FailureDomains, GoalRules};
 use state::{
@@ -121,8 +121,7 @@ fn is_crowded(map: &ClusterMap, extent: &Extent) -> bool {
 impl PartitionHandle {
     /// Runs the worker while this node leads the partition, except during a pause. Never returns.
     pub async fn run_reencoder<W: work::BackgroundTask>(&self, new: impl FnMut() -> W) {
-        let is_active =
-            || self.partition.is_leader() && self.partition.feature_level() >= level::REENCODING;
+        let is_active = || self.partition.is_leader();
         self.node.clone().run_worker(Worker::Reencode, is_active, new).await;
     }
 

@@ -181,9 +181,7 @@ impl AdmissionState {
         if self.clocks.lock().is_unconfirmed(leader.node) {
             return;
         }
-        // Older releases send only their clock.
-        let time = if leader.time == 0 { leader.clock } else { leader.time };
-        self.leader_time.update(time, Instant::now());
+        self.leader_time.update(leader.time, Instant::now());
     }
 
     /// The skew of this node's clock, if it is too far from its peers' clocks.

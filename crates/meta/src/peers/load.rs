@@ -113,7 +113,7 @@ impl NodeLoads {
         NodeLoad { lag_millis: load::lag_millis(), ..own }
     }
 
-    /// A peer's last figures. They are all zero if the peer is silent, or runs release 0.4, which sends none.
+    /// A peer's last figures. They are all zero if the peer is silent.
     pub fn of_peer(&self, id: u64) -> NodeLoad {
         let state = self.0.lock();
         let peer = state.peers.get(&id).filter(|peer| peer.is_recent());

@@ -2,7 +2,7 @@
 
 use super::harness::{
     NodeCluster, RunningNode, account_count, allow_elections, close_all, create_accounts,
-    data_partition, leader, pinned_leader, read_view, retry, wait_for, within,
+    data_partition, leader, pinned_leader, read_view, wait_for, within,
 };
 use crate::{Node, consensus::partition::RequestError};
 use futures::FutureExt;
@@ -161,8 +161,6 @@ async fn a_leader_with_slow_syncs_hands_over_until_its_disk_recovers() {
     let slow = pinned_leader(&nodes).await;
     let gate = &cluster.gates[nodes.iter().position(|node| node.id() == slow.id()).unwrap()];
     let partition = data_partition(&slow);
-    let raise = Command::RaiseFeatureLevel { level: model::level::HANDOVERS };
-    retry(|| partition.propose(slow.now(), None, raise.clone())).await;
 
     let write_until = async |is_done: &dyn Fn() -> bool| {
         while !is_done() {

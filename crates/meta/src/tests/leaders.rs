@@ -213,8 +213,6 @@ async fn a_leader_that_resigns_is_succeeded_without_an_election_timeout() {
     // The followers start no election by themselves from here on.
     let first = pinned_leader(&nodes).await;
     let partition = data_partition(&first);
-    let raise = Command::RaiseFeatureLevel { level: model::level::HANDOVERS };
-    super::harness::retry(|| partition.propose(first.now(), None, raise.clone())).await;
     create_accounts(&first, 0..5).await;
     wait_for("a follower responds", || first.successor(&partition).is_some()).await;
     first.resign().await;

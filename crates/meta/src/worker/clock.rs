@@ -12,7 +12,6 @@ use crate::{
     consensus::partition::{Partition, RequestError},
     node::Node,
 };
-use model::level;
 use state::Command;
 use std::time::Duration;
 
@@ -22,7 +21,6 @@ pub async fn run(node: Node) {
     loop {
         for partition in node.partitions.values() {
             if partition.is_leader()
-                && partition.feature_level() >= level::DATES
                 && let Err(error) = follow_clock(&node, partition).await
             {
                 let error = model::Error::from(error);

@@ -13,7 +13,6 @@ pub(super) mod sweeps;
 
 use super::maintenance::{purge_log, space_for_snapshot, take_snapshot};
 use crate::{consensus::partition::Partition, node::Node};
-use model::level;
 use openraft::async_runtime::WatchReceiver;
 use state::read::PartitionSummary;
 use std::{collections::BTreeMap, io, sync::atomic::Ordering, time::Duration};
@@ -287,8 +286,7 @@ fn newest_snapshot(partition: &Partition) -> Option<u64> {
 }
 
 fn is_incremental(node: &Node, partition: &Partition) -> bool {
-    partition.feature_level() >= level::INCREMENTAL_SNAPSHOTS
-        && partition.store().size() >= node.config.large_partition_bytes
+    partition.store().size() >= node.config.large_partition_bytes
 }
 
 async fn usable_bytes(node: &Node) -> io::Result<u64> {

@@ -127,10 +127,7 @@ pub(crate) async fn snapshot_and_purge(node: &Node, partition: &Partition) {
     let id = partition.id();
     let last = partition.metrics().snapshot.map_or(0, |log_id| log_id.index);
     let written = node.wal.bytes_after(id.0, last);
-    let mut state_bytes = partition.store().size();
-    if partition.feature_level() >= model::level::INCREMENTAL_SNAPSHOTS {
-        state_bytes = state_bytes.min(node.config.large_partition_bytes);
-    }
+    let state_bytes = partition.store().size().min(node.config.large_partition_bytes);
     // The purge also runs after a snapshot was triggered: under steady writes one is due at every call, and the log
     // would otherwise never be purged.
     if written > node.config.snapshot_log_bytes.max(state_bytes) {
@@ -217,7 +214,7 @@ fn follower_needs_log(node: &Node, partition: &Partition, index: u64) -> bool {
 /// may use the reserve if the free space would hold the snapshots of all partitions together: while only deletes are
 /// accepted, the log must still be purged, or the deletes would never free any space.
 pub(super) fn space_for_snapshot(node: &Node, partition: &Partition) -> u64 {
-    // Allow twice the store's size: the store's tables are compressed, and snapshots of lower feature levels are not.
+    // Allow twice the store's size: the store's tables may compress better than a snapshot.
     let snapshot_bytes = |partition: &Partition| 2 * partition.store().size();
     let all_snapshots: u64 = node.partitions.values().map(snapshot_bytes).sum();
     let above_reserve = node.config.reserve_bytes.saturating_add(snapshot_bytes(partition));

@@ -37,7 +37,7 @@ use crate::{
     node::{Node, foreign, packer::PartitionHandle, replicas::tasks::ReplicaTasks, watchdog},
     storage::{fence, scan_pool},
 };
-use model::{Error, Passes, SetLayout, Worker, level};
+use model::{Error, Passes, SetLayout, Worker};
 use state::{AdvanceWorker, Command, LogTime};
 use std::{future::Future, time::Duration};
 use tokio::task::JoinSet;
@@ -67,11 +67,6 @@ impl PartitionLeader {
     /// The current log time.
     fn log_time(&self) -> LogTime {
         self.partition.time(self.node.now())
-    }
-
-    /// Whether the feature level allows workers to record their passes.
-    fn records_passes(&self) -> bool {
-        self.partition.feature_level() >= level::MAINTENANCE
     }
 
     /// Writes the record of a worker's passes, unless another leader has written it since it was read.

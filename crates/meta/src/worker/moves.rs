@@ -143,7 +143,7 @@ impl MoveWorker {
             read::passes(&*partition.local_view(), Worker::Moves).map_err(internal_error)?.last;
         let satisfied_epoch = last_pass.map_or(0, |pass| pass.epoch);
         // Without all heartbeats, a rebalance would skip a volume that has just started, and then report success.
-        let may_spread = self.leader.records_passes() && node.registry.has_all_heartbeats()?;
+        let may_spread = node.registry.has_all_heartbeats()?;
         let must_rebalance = may_spread && satisfied_epoch < requested_epoch;
         let last_census = node.workers.census.last(partition.id());
         let must_spread =
@@ -221,9 +221,6 @@ impl MoveWorker {
     /// Stores a finished pass. It satisfies the rebalance requests up to the epoch `satisfies`; with `None`, the epoch
     /// of the previous pass is kept.
     async fn record(&self, pass: WorkerPass, satisfies: Option<u64>) -> Result<(), Error> {
-        if !self.leader.records_passes() {
-            return Ok(());
-        }
         let mut passes = read::passes(&*self.leader.partition.local_view(), Worker::Moves)
             .map_err(internal_error)?;
         let epoch = satisfies.or(passes.last.map(|last| last.epoch)).unwrap_or(0);

@@ -21,7 +21,7 @@ use crate::node::chunk_rpc::find_volume;
 use futures::{StreamExt, TryStreamExt, stream};
 use model::{
     Administrative, BlobId, ChunkName, ClusterMap, ContainerId, Error, ErrorKind, Label, Liveness,
-    Losses, Recovery, RecoveryNote, RecoveryPass, Remains, SYSTEM_ACCOUNT, VolumeId, level,
+    Losses, Recovery, RecoveryNote, RecoveryPass, Remains, SYSTEM_ACCOUNT, VolumeId,
 };
 use proto::v1;
 use reencoded::{Coverage, ReencodedCopies};
@@ -186,11 +186,8 @@ impl PartitionLeader {
         recovery: &Recovery,
         losses: Losses,
     ) -> Result<(), Error> {
-        // A lower feature level has no such record. That affects only a recovery that an earlier release has begun.
-        if self.partition.feature_level() >= level::RECOVERY_STEPS {
-            let note = RecoveryNote { era: recovery.era, losses, salvaged: None };
-            self.propose(Command::NoteRecovery(note)).await?;
-        }
+        let note = RecoveryNote { era: recovery.era, losses, salvaged: None };
+        self.propose(Command::NoteRecovery(note)).await?;
         Ok(())
     }
 

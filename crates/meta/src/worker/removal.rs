@@ -2,7 +2,7 @@
 
 use super::PartitionLeader;
 use crate::node::Node;
-use model::{Administrative, Error, Volume, Worker, clock::is_future, level};
+use model::{Administrative, Error, Volume, Worker, clock::is_future};
 use state::{Command, Date, VolumeMark};
 use std::time::Duration;
 use work::{BackgroundTask, NextStep, WorkMeter};
@@ -21,9 +21,7 @@ pub(super) struct RemovalWorker {
 impl BackgroundTask for RemovalWorker {
     async fn step(&mut self, _: &WorkMeter) -> Result<NextStep, Error> {
         let node = &self.leader.node;
-        if self.leader.partition.feature_level() >= level::DATES {
-            self.correct_future_dates().await?;
-        }
+        self.correct_future_dates().await?;
         // Wait after any jump of the clock, even of a trusted clock: the jump may be a downtime of the cluster, and the
         // volumes then need time to come back.
         if self.leader.partition.recent_clock_jump(node.now()).is_some() {

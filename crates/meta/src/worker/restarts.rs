@@ -122,7 +122,7 @@ impl PartitionLeader {
     fn unchecked_starts(&self) -> Result<BTreeMap<VolumeId, VolumeStart>, Error> {
         let registry = &self.node.registry;
         let mut volumes = registry.volume_starts()?;
-        if volumes.is_empty() || !self.records_passes() {
+        if volumes.is_empty() {
             return Ok(BTreeMap::new());
         }
         let map = registry.logged_map()?;

@@ -16,7 +16,7 @@ use crate::{
 };
 use boxed::boxed;
 use futures::FutureExt;
-use model::{Administrative, Error, PartitionId, Passes, VolumeId, Worker, level};
+use model::{Administrative, Error, PartitionId, Passes, VolumeId, Worker};
 use proto::v1;
 use state::read;
 use std::{
@@ -122,7 +122,7 @@ impl Node {
 
 impl PartitionLeader {
     /// The suspects: the volumes that this partition has not examined since their last loss. Volumes that are out need
-    /// no examination, and a partition whose feature level cannot record examinations has no suspects.
+    /// no examination.
     pub(crate) fn suspects(&self) -> Result<BTreeMap<VolumeId, VolumeLosses>, Error> {
         let mut cache = self.node.workers.suspects.cache.lock();
         // Refresh the cached record of each partition that has applied commands since, and with it the sums.
@@ -150,8 +150,7 @@ impl PartitionLeader {
         if !suspects.is_empty() {
             let map = self.node.registry.logged_map()?;
             let is_not_out = |volume: &model::Volume| volume.administrative != Administrative::Out;
-            suspects
-                .retain(|id, _| self.records_passes() && map.volume(*id).is_some_and(is_not_out));
+            suspects.retain(|id, _| map.volume(*id).is_some_and(is_not_out));
         }
         Ok(suspects)
     }
@@ -159,7 +158,7 @@ impl PartitionLeader {
     /// Marks volumes as suspects in all partitions. Counts a loss on each volume in this partition, and also in the
     /// directory if that is needed.
     pub(super) async fn mark_suspects(&self, volumes: BTreeSet<VolumeId>) -> Result<(), Error> {
-        if volumes.is_empty() || !self.records_passes() {
+        if volumes.is_empty() {
             return Ok(());
         }
         if self.node.must_report_losses(&volumes)? {
@@ -169,11 +168,9 @@ impl PartitionLeader {
         self.add_losses(volumes.clone()).await?;
         // The local replica of the directory may not know yet that a second set has formed, so catch up and ask again.
         // A set that is formed after this check gets the count from `share_losses`.
-        if self.partition.feature_level() >= level::SETS {
-            self.node.wait_for_current_directory().await?;
-            if self.node.must_report_losses(&volumes)? {
-                self.node.report_losses(&volumes).await?;
-            }
+        self.node.wait_for_current_directory().await?;
+        if self.node.must_report_losses(&volumes)? {
+            self.node.report_losses(&volumes).await?;
         }
         Ok(())
     }

@@ -25,7 +25,7 @@ impl AccountTag {
         Self(u64::from_le_bytes(std::array::from_fn(|at| hash.as_bytes()[at])))
     }
 
-    /// The tag in the header [`ACCOUNT_HEADER`]. Older clients send none.
+    /// The tag in the header [`ACCOUNT_HEADER`], if there is one.
     pub fn of_request(headers: &HeaderMap) -> Self {
         Self(
             headers

@@ -35,7 +35,7 @@ use std::{
     sync::{Arc, OnceLock},
     time::Duration,
 };
-use tonic::{Code, Status};
+use tonic::Status;
 
 /// Timeout for a message, from when it starts sending, between nodes without load.
 const MESSAGE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -175,13 +175,6 @@ fn unreachable<E: From<Unreachable<TypeConfig>>>(status: Status) -> E {
     Unreachable::new(&status).into()
 }
 
-/// Whether a node has rejected a pre-vote because its release does not know the method. Such a node may also deny the
-/// call, so it is recognized by the feature level in its error: none, or one below `HANDOVERS`.
-fn is_unknown_method(status: &Status) -> bool {
-    matches!(status.code(), Code::PermissionDenied | Code::Unimplemented)
-        && proto::level_of(status).is_none_or(|level| level < model::level::HANDOVERS)
-}
-
 impl RaftNetworkV2<TypeConfig> for RaftConnection {
     type SnapshotData = SnapshotFile;
 
@@ -222,18 +215,14 @@ impl RaftNetworkV2<TypeConfig> for RaftConnection {
             .map_err(unreachable)
     }
 
-    /// A node of an older release counts as agreeing, or a cluster in an upgrade could be left without a leader.
     async fn pre_vote(
         &mut self,
         request: VoteRequest<TypeConfig>,
         _: RPCOption,
     ) -> Rpc<VoteResponse<TypeConfig>> {
-        match self.call(&request, async |mut peer, message| peer.pre_vote(message).await).await {
-            Err(status) if is_unknown_method(&status) => {
-                Ok(VoteResponse::new(request.vote, None, true))
-            }
-            response => response.map_err(unreachable),
-        }
+        self.call(&request, async |mut peer, message| peer.pre_vote(message).await)
+            .await
+            .map_err(unreachable)
     }
 
     async fn transfer_leader(

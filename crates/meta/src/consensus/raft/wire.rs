@@ -1,4 +1,4 @@
-//! The encoding of Raft messages. It is that of openraft 0.9, which releases up to 0.3 use.
+//! The encoding of Raft messages. It is that of openraft 0.9, and neighbouring releases must agree on it.
 
 use super::{LogId, TypeConfig, Vote};
 use bytes::Bytes;
@@ -48,19 +48,19 @@ impl AppendResponse {
     }
 }
 
-/// Decodes a request for a vote. Older releases neither send nor read the leader that has asked for the election.
+/// Decodes a request for a vote. The leader that has asked for the election follows the fields of openraft 0.9.
 pub fn decode_vote_request(bytes: &[u8]) -> Result<VoteRequest<TypeConfig>, DecodeError> {
     let ((vote, last_log_id), rest) = postcard::take_from_bytes(bytes)?;
     let leadership_transfer_from = if rest.is_empty() { None } else { postcard::from_bytes(rest)? };
     Ok(VoteRequest { vote, last_log_id, leadership_transfer_from })
 }
 
-/// Encodes a response as the `Ok` of a result, which is what older releases expect.
+/// Encodes a response as the `Ok` of a result, as openraft 0.9 does.
 pub fn encode_response(response: &impl Serialize) -> Result<Bytes, EncodeError> {
     super::encode(&Ok::<_, ()>(response))
 }
 
-/// Decodes a response. `None` stands for the error of an older release, whose replica has stopped.
+/// Decodes a response. `None` stands for an `Err`.
 pub fn decode_response<T: DeserializeOwned>(bytes: &[u8]) -> Result<Option<T>, DecodeError> {
     postcard::from_bytes::<Result<T, ()>>(bytes).map(Result::ok)
 }

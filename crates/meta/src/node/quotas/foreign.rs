@@ -1,8 +1,7 @@
 //! Looks up the quota of an account whose record another replica set holds. Every write of a tenant needs its quota.
 //!
 //! The directory has a *mark* for each account with a quota (`marks`), so an account without a mark needs no call to
-//! the other set. For the marked accounts, a short-lived cache saves most calls. Below feature level 14 there are no
-//! marks, and the cache serves all accounts.
+//! the other set. For the marked accounts, a short-lived cache saves most calls.
 //!
 //! A *replica set* is a group of nodes that holds some of the partitions. While the account's set does not respond, an
 //! account without a mark uses the last known value. A marked account's write fails.

@@ -16,7 +16,7 @@ use crate::{
 };
 use futures::FutureExt;
 use kvstore::Read;
-use model::{AccountName, Error, PartitionId, level};
+use model::{AccountName, Error, PartitionId};
 use proto::v1;
 use state::{Command, MarkQuotas, read};
 use std::collections::BTreeMap;
@@ -29,11 +29,10 @@ impl Node {
     /// because every node has the record of every account. But once a partition's marks are complete they must stay so,
     /// because another set may form.
     pub(crate) fn marks_quotas(&self, partition: PartitionId) -> Result<bool, Error> {
-        let directory = self.directory();
         if self.has_sets() {
-            return Ok(directory.feature_level() >= level::QUOTA_MARKS);
+            return Ok(true);
         }
-        read::are_quotas_marked(&*directory.local_view(), partition).map_err(internal_error)
+        read::are_quotas_marked(&*self.directory().local_view(), partition).map_err(internal_error)
     }
 
     /// Sets an account's mark if the account has a quota or `gets_quota` next, and clears the mark otherwise.

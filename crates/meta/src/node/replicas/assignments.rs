@@ -82,9 +82,9 @@ impl Node {
         tokio::spawn(follow_directory(Arc::downgrade(&self.inner), applied));
     }
 
-    /// `None` if the directory cannot have sets, or is half filled from a snapshot.
+    /// `None` if the directory is not converted yet, or is half filled from a snapshot.
     fn applied_layout(&self) -> Result<Option<SetLayout>, state::Failure> {
-        if self.directory().feature_level() < level::SETS {
+        if self.directory().feature_level() < level::FLOOR {
             return Ok(None);
         }
         let view = self.directory().local_view();

@@ -10,7 +10,7 @@ use crate::{
     consensus::partition::Partition,
     node::{Node, reports::links::FAULT_PENALTY},
 };
-use model::{PartitionId, level};
+use model::PartitionId;
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::{Instant, sleep};
 
@@ -36,10 +36,6 @@ pub(in crate::worker) async fn run(node: Node) {
     loop {
         let is_solo = node.directory().voter_count() <= 1;
         sleep(if is_solo { SOLO_CHECK_INTERVAL } else { CHECK_INTERVAL }).await;
-        // An upgrade raises the directory's level last, so from then on all partitions support handovers.
-        if node.directory().feature_level() < level::HANDOVERS {
-            continue;
-        }
         if has_excess(&node) {
             balancer.hand_over_excess(&node, was_balanced).await;
             balancer.applied = applied_indexes(&node);

@@ -128,7 +128,7 @@ pub(crate) fn members_command(set: SetId, expected: Members, members: Members) -
 
 /// The next membership, if a change is due. Nothing changes until all groups have reached the previous goal.
 ///
-/// A cluster with one set uses the local replicas, because nodes of older releases do not report their groups.
+/// With one set, this node has a replica of every group, so it asks no other node.
 async fn next_membership(node: &Node, members: &Members) -> Option<Members> {
     let mut peer_sets: Vec<PeerSet> = Vec::new();
     for partition in node.partitions.values() {

@@ -65,8 +65,7 @@ impl BackgroundTask for ReconcileWorker {
         let mut passes = read::passes(&*self.leader.partition.local_view(), Worker::Comparison)
             .map_err(internal_error)?;
         let Some(mut pass) = passes.current.clone() else {
-            let may_begin = self.leader.records_passes() && self.is_due(&map, &passes);
-            if !may_begin {
+            if !self.is_due(&map, &passes) {
                 return Ok(IDLE);
             }
             self.begin(&map, passes).await?;
