@@ -56,7 +56,7 @@ pub struct ContainerEntry {
     pub live_objects: u64,
     #[prost(uint64, tag = "6")]
     pub live_bytes: u64,
-    /// Absent until the container has changed at feature level 5 or above.
+    /// Absent until the container has changed, in a store from the first release.
     #[prost(uint64, optional, tag = "7")]
     pub created: ::core::option::Option<u64>,
 }
@@ -115,7 +115,7 @@ pub struct Container {
     /// response of `ShowContainer`.
     #[prost(message, repeated, tag = "23")]
     pub lost_history: ::prost::alloc::vec::Vec<Period>,
-    /// The date from which `lost_history` is complete. Absent below feature level 13.
+    /// The date from which `lost_history` is complete.
     #[prost(uint64, optional, tag = "24")]
     pub history_since: ::core::option::Option<u64>,
     /// Neither: the container accepts writes.
@@ -334,8 +334,8 @@ pub struct Object {
     pub grants: ::core::option::Option<Grants>,
     #[prost(message, optional, tag = "7")]
     pub encryption: ::core::option::Option<Encryption>,
-    /// When the data was last changed, if the version was changed in place since feature level 13. In
-    /// microseconds since 1970. Only ShowObject and ShowRevision set it.
+    /// When the data was last changed, if the version was changed in place. In microseconds since
+    /// 1970. Only ShowObject and ShowRevision set it.
     #[prost(uint64, optional, tag = "8")]
     pub data_modified: ::core::option::Option<u64>,
     /// Whether RecordMirrorHash has recorded a hash of the present data. Only ShowObject and ShowRevision set it.
@@ -414,8 +414,7 @@ pub struct PartRef {
     #[prost(bytes = "vec", tag = "2")]
     pub blob: ::prost::alloc::vec::Vec<u8>,
 }
-/// An object's owner, ACL and encryption. Needs feature level 6. Only gateways and operators set
-/// owners and grants.
+/// An object's owner, ACL and encryption. Only gateways and operators set owners and grants.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Protection {
     /// Absent: the container's account.
@@ -462,8 +461,7 @@ pub struct Encryption {
     #[prost(bytes = "vec", tag = "2")]
     pub sealed_key: ::prost::alloc::vec::Vec<u8>,
 }
-/// The request behind a change, for notifications. Needs feature level 8; for gateways and
-/// operators.
+/// The request behind a change, for notifications. For gateways and operators.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Cause {
     #[prost(string, optional, tag = "1")]
@@ -683,7 +681,7 @@ pub struct Volume {
 /// 1970.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Standing {
-    /// A removed volume is reported as out, because older clients know no other state.
+    /// A removed volume is reported as out.
     #[prost(uint64, optional, tag = "1")]
     pub removed: ::core::option::Option<u64>,
     #[prost(uint64, optional, tag = "2")]
@@ -866,10 +864,9 @@ pub struct ClusterMap {
         ::prost::alloc::string::String,
         ::prost::alloc::string::String,
     >,
-    /// Absent from older releases.
     #[prost(message, optional, tag = "12")]
     pub goals: ::core::option::Option<Goals>,
-    /// The feature level of the directory partition; 0 from older releases.
+    /// The feature level of the directory partition.
     #[prost(uint32, tag = "13")]
     pub level: u32,
     /// Always true. Release 0.5 otherwise lets bucket policies bind S3 alone.
@@ -1372,8 +1369,7 @@ pub struct CreateContainerRequest {
     pub container: ::prost::alloc::string::String,
     #[prost(string, optional, tag = "4")]
     pub policy: ::core::option::Option<::prost::alloc::string::String>,
-    /// OpenIO's number, or 2^32 for paused, or 2^33 + N for the newest N versions. Servers of release
-    /// 0.1 reject numbers from 2^32 on.
+    /// OpenIO's number, or 2^32 for paused, or 2^33 + N for the newest N versions.
     #[prost(int64, optional, tag = "5")]
     pub versioning: ::core::option::Option<i64>,
     #[prost(uint64, optional, tag = "6")]
@@ -1907,8 +1903,8 @@ pub struct PrepareResponse {
     /// repeats the call with its size so far.
     #[prost(uint64, optional, tag = "9")]
     pub check_quota_after: ::core::option::Option<u64>,
-    /// An opaque proof that the blob was prepared for this container. From feature level 12 on, it also
-    /// fixes the code and the volume class for the blob's later calls.
+    /// An opaque proof that the blob was prepared for this container. It also fixes the code and the
+    /// volume class for the blob's later calls.
     #[prost(bytes = "vec", tag = "30")]
     pub upload: ::prost::alloc::vec::Vec<u8>,
     /// Capabilities to write and delete the blob's chunks on these volumes. With `blobs`: to create
@@ -3095,8 +3091,7 @@ pub mod metadata_client {
                 request.into_request(),
             )
         }
-        /// Commits prepared chunks as a new version, or appends them. Prefer StoreObject, except to append
-        /// or at feature level 1.
+        /// Commits prepared chunks as a new version, or appends them. Prefer StoreObject, except to append.
         pub fn commit(
             &mut self,
             request: impl tonic::IntoRequest<super::CommitRequest>,
@@ -3118,8 +3113,7 @@ pub mod metadata_client {
                 request.into_request(),
             )
         }
-        /// Like StoreObject, with a small object's data inline, so without Prepare and chunks. Needs
-        /// feature level 9.
+        /// Like StoreObject, with a small object's data inline, so without Prepare and chunks.
         pub fn store_small(
             &mut self,
             request: impl tonic::IntoRequest<super::StoreSmallRequest>,
@@ -3142,7 +3136,7 @@ pub mod metadata_client {
                 request.into_request(),
             )
         }
-        /// Deprecated: use ShowRevision. Kept for clients of release 0.1 and clusters at feature level 1.
+        /// Returns a version without its chunk map, even if its data was discarded.
         pub fn show_object(
             &mut self,
             request: impl tonic::IntoRequest<super::LocateRequest>,
@@ -3153,8 +3147,7 @@ pub mod metadata_client {
                 request.into_request(),
             )
         }
-        /// Deprecated: use LocateRevision. Kept for clients of release 0.1 and clusters at feature level
-        /// 1.
+        /// Like ShowObject, with the chunk map and the capabilities to read the chunks.
         pub fn locate(
             &mut self,
             request: impl tonic::IntoRequest<super::LocateRequest>,
@@ -3165,8 +3158,7 @@ pub mod metadata_client {
                 request.into_request(),
             )
         }
-        /// Returns a version without its chunk map, even if its data was discarded. Unlike ShowObject, it
-        /// is safe for requests with `null` or `markers`, which release 0.1 would ignore.
+        /// The same as ShowObject. Only clients of release 0.5 send it.
         pub fn show_revision(
             &mut self,
             request: impl tonic::IntoRequest<super::LocateRequest>,
@@ -3177,7 +3169,7 @@ pub mod metadata_client {
                 request.into_request(),
             )
         }
-        /// Like ShowRevision, with the chunk map and the capabilities to read the chunks.
+        /// The same as Locate. Only clients of release 0.5 send it.
         pub fn locate_revision(
             &mut self,
             request: impl tonic::IntoRequest<super::LocateRequest>,
@@ -3221,7 +3213,7 @@ pub mod metadata_client {
                 request.into_request(),
             )
         }
-        /// Deprecated: use RemoveObject. Kept for clients of release 0.1 and clusters at feature level 1.
+        /// Deletes an object or a version by its number. RemoveObject adds conditions, version ids and locks.
         pub fn delete_object(
             &mut self,
             request: impl tonic::IntoRequest<super::DeleteObjectRequest>,
@@ -3232,7 +3224,7 @@ pub mod metadata_client {
                 request.into_request(),
             )
         }
-        /// Deprecated: use RemoveObjects. Kept for clients of release 0.1 and clusters at feature level 1.
+        /// Deletes several objects by their names.
         pub fn delete_objects(
             &mut self,
             request: impl tonic::IntoRequest<super::DeleteObjectsRequest>,
@@ -3243,8 +3235,7 @@ pub mod metadata_client {
                 request.into_request(),
             )
         }
-        /// Deprecated: use DescribeObject, which replaces the properties as a whole. Kept for clients of
-        /// release 0.1 and clusters at feature level 1.
+        /// Changes single properties of a version. DescribeObject replaces them as a whole.
         pub fn update_object(
             &mut self,
             request: impl tonic::IntoRequest<super::UpdateObjectRequest>,
@@ -3312,7 +3303,7 @@ pub mod metadata_client {
             )
         }
         /// Queues versions of a container for re-encoding under another policy. Each succeeds or fails
-        /// independently. Needs feature level 12.
+        /// independently.
         pub fn change_policies(
             &mut self,
             request: impl tonic::IntoRequest<super::ChangePoliciesRequest>,
@@ -3366,7 +3357,7 @@ pub mod metadata_client {
                 request.into_request(),
             )
         }
-        /// Like ImportVersion, with a small object's data inline. Needs feature level 9.
+        /// Like ImportVersion, with a small object's data inline.
         pub fn import_small(
             &mut self,
             request: impl tonic::IntoRequest<super::ImportSmallRequest>,
@@ -3557,8 +3548,7 @@ pub mod metadata_server {
             &self,
             request: tonic::Request<super::StagePageRequest>,
         ) -> tonic::Result<tonic::Response<super::Empty>>;
-        /// Commits prepared chunks as a new version, or appends them. Prefer StoreObject, except to append
-        /// or at feature level 1.
+        /// Commits prepared chunks as a new version, or appends them. Prefer StoreObject, except to append.
         async fn commit(
             &self,
             request: tonic::Request<super::CommitRequest>,
@@ -3568,8 +3558,7 @@ pub mod metadata_server {
             &self,
             request: tonic::Request<super::StoreObjectRequest>,
         ) -> tonic::Result<tonic::Response<super::CommitResponse>>;
-        /// Like StoreObject, with a small object's data inline, so without Prepare and chunks. Needs
-        /// feature level 9.
+        /// Like StoreObject, with a small object's data inline, so without Prepare and chunks.
         async fn store_small(
             &self,
             request: tonic::Request<super::StoreSmallRequest>,
@@ -3580,24 +3569,22 @@ pub mod metadata_server {
             &self,
             request: tonic::Request<super::AbortRequest>,
         ) -> tonic::Result<tonic::Response<super::Empty>>;
-        /// Deprecated: use ShowRevision. Kept for clients of release 0.1 and clusters at feature level 1.
+        /// Returns a version without its chunk map, even if its data was discarded.
         async fn show_object(
             &self,
             request: tonic::Request<super::LocateRequest>,
         ) -> tonic::Result<tonic::Response<super::Object>>;
-        /// Deprecated: use LocateRevision. Kept for clients of release 0.1 and clusters at feature level
-        /// 1.
+        /// Like ShowObject, with the chunk map and the capabilities to read the chunks.
         async fn locate(
             &self,
             request: tonic::Request<super::LocateRequest>,
         ) -> tonic::Result<tonic::Response<super::LocateResponse>>;
-        /// Returns a version without its chunk map, even if its data was discarded. Unlike ShowObject, it
-        /// is safe for requests with `null` or `markers`, which release 0.1 would ignore.
+        /// The same as ShowObject. Only clients of release 0.5 send it.
         async fn show_revision(
             &self,
             request: tonic::Request<super::LocateRequest>,
         ) -> tonic::Result<tonic::Response<super::Object>>;
-        /// Like ShowRevision, with the chunk map and the capabilities to read the chunks.
+        /// The same as Locate. Only clients of release 0.5 send it.
         async fn locate_revision(
             &self,
             request: tonic::Request<super::LocateRequest>,
@@ -3617,18 +3604,17 @@ pub mod metadata_server {
             &self,
             request: tonic::Request<super::DrainObjectRequest>,
         ) -> tonic::Result<tonic::Response<super::Empty>>;
-        /// Deprecated: use RemoveObject. Kept for clients of release 0.1 and clusters at feature level 1.
+        /// Deletes an object or a version by its number. RemoveObject adds conditions, version ids and locks.
         async fn delete_object(
             &self,
             request: tonic::Request<super::DeleteObjectRequest>,
         ) -> tonic::Result<tonic::Response<super::DeleteObjectResponse>>;
-        /// Deprecated: use RemoveObjects. Kept for clients of release 0.1 and clusters at feature level 1.
+        /// Deletes several objects by their names.
         async fn delete_objects(
             &self,
             request: tonic::Request<super::DeleteObjectsRequest>,
         ) -> tonic::Result<tonic::Response<super::DeleteObjectsResponse>>;
-        /// Deprecated: use DescribeObject, which replaces the properties as a whole. Kept for clients of
-        /// release 0.1 and clusters at feature level 1.
+        /// Changes single properties of a version. DescribeObject replaces them as a whole.
         async fn update_object(
             &self,
             request: tonic::Request<super::UpdateObjectRequest>,
@@ -3660,7 +3646,7 @@ pub mod metadata_server {
             request: tonic::Request<super::LockObjectRequest>,
         ) -> tonic::Result<tonic::Response<super::CommitResponse>>;
         /// Queues versions of a container for re-encoding under another policy. Each succeeds or fails
-        /// independently. Needs feature level 12.
+        /// independently.
         async fn change_policies(
             &self,
             request: tonic::Request<super::ChangePoliciesRequest>,
@@ -3684,7 +3670,7 @@ pub mod metadata_server {
             &self,
             request: tonic::Request<super::ImportVersionRequest>,
         ) -> tonic::Result<tonic::Response<super::Empty>>;
-        /// Like ImportVersion, with a small object's data inline. Needs feature level 9.
+        /// Like ImportVersion, with a small object's data inline.
         async fn import_small(
             &self,
             request: tonic::Request<super::ImportSmallRequest>,
@@ -4088,7 +4074,7 @@ pub struct RebuildChunkRequest {
     #[prost(uint64, tag = "8")]
     pub era: u64,
     /// The write id of the origin's chunk at this position, if it is on the target volume, or else 0.
-    /// The server clones only that chunk, and those that it has rebuilt. Absent from older releases.
+    /// The server clones only that chunk, and those that it has rebuilt.
     #[prost(uint64, optional, tag = "9")]
     pub origin_write: ::core::option::Option<u64>,
 }
@@ -4630,7 +4616,7 @@ pub struct RaiseLevelRequest {
 pub struct GetMapRequest {
     #[prost(bool, tag = "1")]
     pub leader: bool,
-    /// Leaves out the volumes, which are most of a large map. Release 0.3 sends them nevertheless.
+    /// Leaves out the volumes, which are most of a large map.
     #[prost(bool, tag = "2")]
     pub without_volumes: bool,
 }
@@ -4721,7 +4707,7 @@ pub mod heartbeat_request {
         /// Up to 100 chunks that the scrub found damaged or missing.
         #[prost(string, repeated, tag = "8")]
         pub damaged: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-        /// The chunk server's clock, in microseconds since 1970. Older releases send 0.
+        /// The chunk server's clock, in microseconds since 1970.
         #[prost(fixed64, tag = "9")]
         pub clock: u64,
         /// Whether the volume's disk may spin down.
@@ -4761,7 +4747,7 @@ pub struct HeartbeatResponse {
     /// The operator's settings for the scrub.
     #[prost(message, optional, tag = "5")]
     pub scrub: ::core::option::Option<WorkerSetting>,
-    /// The cluster's generation. Release 0.1 does not send it.
+    /// The cluster's generation.
     #[prost(message, optional, tag = "6")]
     pub era: ::core::option::Option<Era>,
     /// Whether the node is not part of a majority.
@@ -4840,7 +4826,7 @@ pub struct ListLostObjectsRequest {
     /// on.
     #[prost(bool, tag = "3")]
     pub counted: bool,
-    /// If set, only this container's objects are verified and listed. Release 0.3 ignores it.
+    /// If set, only this container's objects are verified and listed.
     ///
     /// 32 bytes
     #[prost(bytes = "vec", optional, tag = "4")]
@@ -4900,7 +4886,7 @@ pub struct NodeStatus {
     /// Configured volumes that chunk servers could not open, each with the server and the reason.
     #[prost(string, repeated, tag = "6")]
     pub left_out: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// The highest feature level that the node supports. Release 0.1 sends 0, and supports level 1.
+    /// The highest feature level that the node supports.
     #[prost(uint32, tag = "7")]
     pub highest_level: u32,
     /// An error that prevents the whole node from serving; otherwise empty.
@@ -4924,7 +4910,7 @@ pub struct NodeStatus {
     /// The recent reports of daemons that have a faulty link.
     #[prost(message, repeated, tag = "14")]
     pub links: ::prost::alloc::vec::Vec<LinkReport>,
-    /// The links that failed the probes of this call. Release 0.3 does not probe.
+    /// The links that failed the probes of this call.
     #[prost(message, optional, tag = "15")]
     pub probed_links: ::core::option::Option<LinkReport>,
     /// Whether the node is ready, has free space, and is not about to stop.
@@ -5187,7 +5173,7 @@ pub mod directory_client {
                 request.into_request(),
             )
         }
-        /// Deprecated: use RegisterVolumeKind. Kept for metadata nodes and chunk servers of release 0.1.
+        /// Registers a volume, or records its new address, and returns its number.
         pub fn register_volume(
             &mut self,
             request: impl tonic::IntoRequest<super::RegisterVolumeRequest>,
@@ -5198,8 +5184,7 @@ pub mod directory_client {
                 request.into_request(),
             )
         }
-        /// Registers a volume, or records its new address, and returns its number. It is a separate method
-        /// because a leader of release 0.1 would ignore `kind`.
+        /// The same as RegisterVolume. Only chunk servers of release 0.5 send it.
         pub fn register_volume_kind(
             &mut self,
             request: impl tonic::IntoRequest<super::RegisterVolumeRequest>,
@@ -5311,13 +5296,12 @@ pub mod directory_server {
             &self,
             request: tonic::Request<super::GetMapRequest>,
         ) -> tonic::Result<tonic::Response<super::ClusterMap>>;
-        /// Deprecated: use RegisterVolumeKind. Kept for metadata nodes and chunk servers of release 0.1.
+        /// Registers a volume, or records its new address, and returns its number.
         async fn register_volume(
             &self,
             request: tonic::Request<super::RegisterVolumeRequest>,
         ) -> tonic::Result<tonic::Response<super::RegisterVolumeResponse>>;
-        /// Registers a volume, or records its new address, and returns its number. It is a separate method
-        /// because a leader of release 0.1 would ignore `kind`.
+        /// The same as RegisterVolume. Only chunk servers of release 0.5 send it.
         async fn register_volume_kind(
             &self,
             request: tonic::Request<super::RegisterVolumeRequest>,
@@ -5486,7 +5470,7 @@ pub struct IdentifyResponse {
     pub cluster: ::prost::alloc::vec::Vec<u8>,
     #[prost(bool, tag = "3")]
     pub initialized: bool,
-    /// The current boot of the responding node. Older releases omit it.
+    /// The current boot of the responding node.
     #[prost(message, optional, tag = "4")]
     pub boot: ::core::option::Option<Boot>,
     /// As in `HeartbeatResponse`.
@@ -5539,7 +5523,7 @@ pub struct AdmitRequest {
     /// the boot recorded; before, it is only checked.
     #[prost(bool, tag = "8")]
     pub takes_part: bool,
-    /// The sender's listen address, and its newest peer set. Release 0.1 omits them.
+    /// The sender's listen address, and its newest peer set.
     #[prost(string, tag = "9")]
     pub address: ::prost::alloc::string::String,
     #[prost(message, optional, tag = "10")]
@@ -5561,7 +5545,7 @@ pub struct AdmitResponse {
     /// them, nothing was checked.
     #[prost(uint64, repeated, tag = "3")]
     pub members: ::prost::alloc::vec::Vec<u64>,
-    /// The receiver's id, and its newest peer set. Release 0.1 omits them.
+    /// The receiver's id, and its newest peer set.
     #[prost(uint64, tag = "4")]
     pub id: u64,
     #[prost(message, optional, tag = "5")]
@@ -5590,10 +5574,9 @@ pub struct Sender {
     #[prost(fixed64, tag = "4")]
     pub clock: u64,
     /// The same clock, corrected if the other nodes' clocks show that it is skewed. Followers of the
-    /// directory partition adopt it as the cluster's time. Releases that do not correct it omit it.
+    /// directory partition adopt it as the cluster's time.
     #[prost(fixed64, tag = "5")]
     pub time: u64,
-    /// Release 0.4 omits it.
     #[prost(message, optional, tag = "6")]
     pub load: ::core::option::Option<NodeLoad>,
 }
@@ -5693,7 +5676,6 @@ pub mod update_account_states_request {
         pub live_objects: u64,
         #[prost(uint64, tag = "5")]
         pub live_bytes: u64,
-        /// From feature level 5 on.
         #[prost(uint64, optional, tag = "6")]
         pub created: ::core::option::Option<u64>,
     }
@@ -5894,8 +5876,7 @@ pub mod peer_client {
         ) -> UnaryCall<'_, super::RaftMessage> {
             client::unary(&mut self.inner, "/cairn.v1.Peer/Vote", request.into_request())
         }
-        /// Asks whether the receiver would grant a vote, and changes nothing. Release 0.3 lacks this call
-        /// and the next.
+        /// Asks whether the receiver would grant a vote, and changes nothing.
         pub fn pre_vote(
             &mut self,
             request: impl tonic::IntoRequest<super::RaftMessage>,
@@ -5954,7 +5935,7 @@ pub mod peer_client {
                 request.into_request(),
             )
         }
-        /// Reports the receiver's replicas. Release 0.3 lacks this call and the following ones.
+        /// Reports the receiver's replicas.
         pub fn get_groups(
             &mut self,
             request: impl tonic::IntoRequest<super::Empty>,
@@ -6046,8 +6027,7 @@ pub mod peer_server {
             &self,
             request: tonic::Request<super::RaftMessage>,
         ) -> tonic::Result<tonic::Response<super::RaftMessage>>;
-        /// Asks whether the receiver would grant a vote, and changes nothing. Release 0.3 lacks this call
-        /// and the next.
+        /// Asks whether the receiver would grant a vote, and changes nothing.
         async fn pre_vote(
             &self,
             request: tonic::Request<super::RaftMessage>,
@@ -6072,7 +6052,7 @@ pub mod peer_server {
             &self,
             request: tonic::Request<super::ReadIndexRequest>,
         ) -> tonic::Result<tonic::Response<super::ReadIndexResponse>>;
-        /// Reports the receiver's replicas. Release 0.3 lacks this call and the following ones.
+        /// Reports the receiver's replicas.
         async fn get_groups(
             &self,
             request: tonic::Request<super::Empty>,
@@ -6965,7 +6945,7 @@ pub mod users_client {
                 request.into_request(),
             )
         }
-        /// Begins a login with an S3 access key. From feature level 14 on.
+        /// Begins a login with an S3 access key.
         pub fn get_login_challenge(
             &mut self,
             request: impl tonic::IntoRequest<super::Empty>,
@@ -7027,7 +7007,7 @@ pub mod users_client {
                 request.into_request(),
             )
         }
-        /// Suspends a user or an account, or lifts the suspension. From feature level 13 on.
+        /// Suspends a user or an account, or lifts the suspension.
         pub fn set_suspended(
             &mut self,
             request: impl tonic::IntoRequest<super::SetSuspendedRequest>,
@@ -7078,7 +7058,7 @@ pub mod users_server {
             &self,
             request: tonic::Request<super::KeyProofRequest>,
         ) -> tonic::Result<tonic::Response<super::KeyProofResponse>>;
-        /// Begins a login with an S3 access key. From feature level 14 on.
+        /// Begins a login with an S3 access key.
         async fn get_login_challenge(
             &self,
             request: tonic::Request<super::Empty>,
@@ -7104,7 +7084,7 @@ pub mod users_server {
             &self,
             request: tonic::Request<super::DeleteUserRequest>,
         ) -> tonic::Result<tonic::Response<super::Empty>>;
-        /// Suspends a user or an account, or lifts the suspension. From feature level 13 on.
+        /// Suspends a user or an account, or lifts the suspension.
         async fn set_suspended(
             &self,
             request: tonic::Request<super::SetSuspendedRequest>,
@@ -7233,7 +7213,7 @@ pub struct CreateAccessKeyRequest {
     pub secret: ::prost::alloc::string::String,
     #[prost(string, optional, tag = "5")]
     pub policy: ::core::option::Option<::prost::alloc::string::String>,
-    /// Seconds since 1970. Older nodes skip the field, so send it only from feature level 13 on.
+    /// Seconds since 1970.
     #[prost(uint64, optional, tag = "6")]
     pub expires: ::core::option::Option<u64>,
 }
@@ -7252,7 +7232,6 @@ pub struct UpdateAccessKeyRequest {
     /// hold.
     #[prost(string, optional, tag = "5")]
     pub acting_user: ::core::option::Option<::prost::alloc::string::String>,
-    /// Older nodes skip the field, so send it only from feature level 13 on.
     #[prost(message, optional, tag = "6")]
     pub expiry: ::core::option::Option<update_access_key_request::Expiry>,
 }
@@ -7352,7 +7331,7 @@ pub struct FindAccessKeyRequest {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct FindAccessKeyResponse {
-    /// Absent: there is no such key. An expired key appears as disabled, which older gateways know.
+    /// Absent: there is no such key. An expired key appears as disabled.
     #[prost(message, optional, tag = "1")]
     pub key: ::core::option::Option<AccessKey>,
     #[prost(bytes = "vec", tag = "2")]
@@ -7468,7 +7447,7 @@ pub mod keys_client {
                 request.into_request(),
             )
         }
-        /// Replaces a key's secret, and keeps its restrictions. From feature level 12 on.
+        /// Replaces a key's secret, and keeps its restrictions.
         pub fn set_secret_key(
             &mut self,
             request: impl tonic::IntoRequest<super::SetSecretKeyRequest>,
@@ -7490,7 +7469,7 @@ pub mod keys_client {
                 request.into_request(),
             )
         }
-        /// Records that keys were just used, for gateways. Does nothing below feature level 13.
+        /// Records that keys were just used, for gateways.
         pub fn report_key_uses(
             &mut self,
             request: impl tonic::IntoRequest<super::ReportKeyUsesRequest>,
@@ -7557,7 +7536,7 @@ pub mod keys_server {
             &self,
             request: tonic::Request<super::CheckPasswordRequest>,
         ) -> tonic::Result<tonic::Response<super::CheckPasswordResponse>>;
-        /// Replaces a key's secret, and keeps its restrictions. From feature level 12 on.
+        /// Replaces a key's secret, and keeps its restrictions.
         async fn set_secret_key(
             &self,
             request: tonic::Request<super::SetSecretKeyRequest>,
@@ -7567,7 +7546,7 @@ pub mod keys_server {
             &self,
             request: tonic::Request<super::FindAccessKeyRequest>,
         ) -> tonic::Result<tonic::Response<super::FindAccessKeyResponse>>;
-        /// Records that keys were just used, for gateways. Does nothing below feature level 13.
+        /// Records that keys were just used, for gateways.
         async fn report_key_uses(
             &self,
             request: tonic::Request<super::ReportKeyUsesRequest>,
@@ -9639,8 +9618,7 @@ pub mod membership_client {
                 request.into_request(),
             )
         }
-        /// Adds a new node to a replica set other than set 0. A release without sets would ignore the set
-        /// in Join, but fails this call.
+        /// The same as Join. Only nodes of release 0.5 send it.
         pub fn join_set(
             &mut self,
             request: impl tonic::IntoRequest<super::JoinRequest>,
@@ -9726,8 +9704,7 @@ pub mod membership_server {
             &self,
             request: tonic::Request<super::JoinRequest>,
         ) -> tonic::Result<tonic::Response<super::Empty>>;
-        /// Adds a new node to a replica set other than set 0. A release without sets would ignore the set
-        /// in Join, but fails this call.
+        /// The same as Join. Only nodes of release 0.5 send it.
         async fn join_set(
             &self,
             request: tonic::Request<super::JoinRequest>,
@@ -10863,7 +10840,7 @@ pub mod iam_client {
                 request.into_request(),
             )
         }
-        /// Lists one page of identities or of holders, from any name on. Needs feature level 13.
+        /// Lists one page of identities or of holders, from any name on.
         pub fn list_name_page(
             &mut self,
             request: impl tonic::IntoRequest<super::ListNamePageRequest>,
@@ -10960,7 +10937,7 @@ pub mod iam_client {
                 request.into_request(),
             )
         }
-        /// Deletes a key of which Vault has generated no version. Needs feature level 13.
+        /// Deletes a key of which Vault has generated no version.
         pub fn delete_kms_key(
             &mut self,
             request: impl tonic::IntoRequest<super::DeleteKmsKeyRequest>,
@@ -11056,7 +11033,7 @@ pub mod iam_server {
             &self,
             request: tonic::Request<super::IdentityName>,
         ) -> tonic::Result<tonic::Response<super::IdentityNames>>;
-        /// Lists one page of identities or of holders, from any name on. Needs feature level 13.
+        /// Lists one page of identities or of holders, from any name on.
         async fn list_name_page(
             &self,
             request: tonic::Request<super::ListNamePageRequest>,
@@ -11099,7 +11076,7 @@ pub mod iam_server {
             &self,
             request: tonic::Request<super::PutKmsKeyRequest>,
         ) -> tonic::Result<tonic::Response<super::KmsKey>>;
-        /// Deletes a key of which Vault has generated no version. Needs feature level 13.
+        /// Deletes a key of which Vault has generated no version.
         async fn delete_kms_key(
             &self,
             request: tonic::Request<super::DeleteKmsKeyRequest>,
@@ -11308,8 +11285,7 @@ pub mod data_keys_client {
                 request.into_request(),
             )
         }
-        /// Returns the key of one new object or part, which opens no existing data. From feature level 12
-        /// on.
+        /// Returns the key of one new object or part, which opens no existing data.
         pub fn generate_data_key(
             &mut self,
             request: impl tonic::IntoRequest<super::GenerateDataKeyRequest>,
@@ -11332,8 +11308,7 @@ pub mod data_keys_server {
             &self,
             request: tonic::Request<super::LocateRequest>,
         ) -> tonic::Result<tonic::Response<super::DataKey>>;
-        /// Returns the key of one new object or part, which opens no existing data. From feature level 12
-        /// on.
+        /// Returns the key of one new object or part, which opens no existing data.
         async fn generate_data_key(
             &self,
             request: tonic::Request<super::GenerateDataKeyRequest>,
@@ -11511,7 +11486,7 @@ pub struct AcceptReplicaRequest {
     pub user: ::prost::alloc::string::String,
     #[prost(bool, tag = "5")]
     pub discard: bool,
-    /// The changes in the container's queue were saved, and may be lost. Needs feature level 13.
+    /// The changes in the container's queue were saved, and may be lost.
     #[prost(bool, tag = "6")]
     pub saved: bool,
 }
@@ -11523,7 +11498,7 @@ pub struct PromoteReplicaRequest {
     pub account: ::prost::alloc::string::String,
     #[prost(string, tag = "3")]
     pub container: ::prost::alloc::string::String,
-    /// The source is not to be fenced. Needs feature level 13.
+    /// The source is not to be fenced.
     #[prost(bool, tag = "4")]
     pub drill: bool,
 }
@@ -11902,7 +11877,7 @@ pub mod replicas_client {
                 request.into_request(),
             )
         }
-        /// Replaces the data of a version, or of one of its parts, with equal bytes. Needs feature level 13.
+        /// Replaces the data of a version, or of one of its parts, with equal bytes.
         pub fn heal_data(
             &mut self,
             request: impl tonic::IntoRequest<super::HealDataRequest>,
@@ -11913,7 +11888,7 @@ pub mod replicas_client {
                 request.into_request(),
             )
         }
-        /// Records the hash that checks the healing of a version that has none of its own. Needs feature level 13.
+        /// Records the hash that checks the healing of a version that has none of its own.
         pub fn record_mirror_hash(
             &mut self,
             request: impl tonic::IntoRequest<super::RecordMirrorHashRequest>,
@@ -11924,7 +11899,7 @@ pub mod replicas_client {
                 request.into_request(),
             )
         }
-        /// Adds to what a comparison has checked. Needs feature level 13.
+        /// Adds to what a comparison has checked.
         pub fn record_data_check(
             &mut self,
             request: impl tonic::IntoRequest<super::RecordDataCheckRequest>,
@@ -11992,17 +11967,17 @@ pub mod replicas_server {
             &self,
             request: tonic::Request<super::SyncObjectRequest>,
         ) -> tonic::Result<tonic::Response<super::SmallResponse>>;
-        /// Replaces the data of a version, or of one of its parts, with equal bytes. Needs feature level 13.
+        /// Replaces the data of a version, or of one of its parts, with equal bytes.
         async fn heal_data(
             &self,
             request: tonic::Request<super::HealDataRequest>,
         ) -> tonic::Result<tonic::Response<super::Empty>>;
-        /// Records the hash that checks the healing of a version that has none of its own. Needs feature level 13.
+        /// Records the hash that checks the healing of a version that has none of its own.
         async fn record_mirror_hash(
             &self,
             request: tonic::Request<super::RecordMirrorHashRequest>,
         ) -> tonic::Result<tonic::Response<super::Empty>>;
-        /// Adds to what a comparison has checked. Needs feature level 13.
+        /// Adds to what a comparison has checked.
         async fn record_data_check(
             &self,
             request: tonic::Request<super::RecordDataCheckRequest>,
@@ -12191,7 +12166,6 @@ pub struct ReplicationStatus {
     pub compared: ::core::option::Option<ReplicationComparison>,
     #[prost(uint64, tag = "24")]
     pub confirmed: u64,
-    /// Release 0.3 sends no dates; its other times serve as such.
     #[prost(uint64, optional, tag = "25")]
     pub date: ::core::option::Option<u64>,
     #[prost(uint64, optional, tag = "26")]
@@ -12304,7 +12278,7 @@ pub mod set_replication_request {
         Verify(super::Empty),
         #[prost(message, tag = "7")]
         Resume(Resume),
-        /// As `verify`, and reads all data. Needs feature level 13.
+        /// As `verify`, and reads all data.
         #[prost(message, tag = "8")]
         VerifyData(super::Empty),
     }
@@ -12862,7 +12836,7 @@ pub mod sites_client {
                 request.into_request(),
             )
         }
-        /// Takes whether the source has suspended the account. Needs feature level 14.
+        /// Takes whether the source has suspended the account.
         pub fn follow_suspension(
             &mut self,
             request: impl tonic::IntoRequest<super::SharedRequest>,
@@ -12962,7 +12936,7 @@ pub mod sites_server {
             &self,
             request: tonic::Request<super::SharedRequest>,
         ) -> tonic::Result<tonic::Response<super::Empty>>;
-        /// Takes whether the source has suspended the account. Needs feature level 14.
+        /// Takes whether the source has suspended the account.
         async fn follow_suspension(
             &self,
             request: tonic::Request<super::SharedRequest>,

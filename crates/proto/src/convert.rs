@@ -61,7 +61,7 @@ use model::{
     Metachunk, Properties, Versioning, VolumeId, WriteId,
 };
 
-/// The number of [`Versioning::Paused`] in requests. Release 0.1 rejects it and all higher numbers.
+/// The number of [`Versioning::Paused`] in requests.
 const PAUSED_NUMBER: i64 = 1 << 32;
 
 /// The base of the number of [`Versioning::Newest`] in requests. The number of versions to keep is added to it.
@@ -123,7 +123,7 @@ pub fn versioning_from(number: i64) -> Result<Versioning, Error> {
     }
 }
 
-/// The number of a versioning mode in a request: OpenIO's, or one that release 0.1 rejects.
+/// The number of a versioning mode in a request: OpenIO's, or one from 2^32 on.
 pub fn versioning_to(versioning: Versioning) -> i64 {
     match versioning {
         Versioning::Paused => PAUSED_NUMBER,

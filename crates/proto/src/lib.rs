@@ -26,7 +26,6 @@ pub use rpc::{
 pub use status::{LEADER, from_status, leader_of, level_of, to_status};
 
 /// The header of metadata calls, and the trailer of errors, with the sender's highest feature level.
-/// Release 0.1 sends none.
 pub const LEVEL_HEADER: &str = "x-cairn-level";
 
 /// The header that marks a daemon's metadata call as made for a user to whom account quotas apply.
