@@ -73,6 +73,7 @@ impl Cluster<'_> {
     pub fn new(
         size: &ClusterSize,
         options: &Options,
+        first_level: u32,
         sets: Option<SetsPlan>,
         disaster: Option<&DisasterPlan>,
         rng: &Rng,
@@ -142,6 +143,7 @@ impl Cluster<'_> {
             sets,
             set: SetId::FIRST,
             partitions: options.partitions,
+            first_level,
             short_capabilities: options.reencode
                 && !options.has_faults()
                 && rng.fork("capabilities").one_in(3),

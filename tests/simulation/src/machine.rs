@@ -74,6 +74,8 @@ pub struct ClusterContext {
     pub set: SetId,
     /// The number of data partitions.
     pub partitions: u32,
+    /// The feature level at which the cluster begins.
+    pub first_level: u32,
     /// Whether capabilities expire within seconds, so that slow readers must locate their versions again.
     pub short_capabilities: bool,
     /// Whether [maintenance is accelerated](crate::run::Options::fast_maintenance).

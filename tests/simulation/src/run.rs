@@ -251,7 +251,7 @@ pub struct RunResult {
     pub requests: BTreeMap<String, BTreeMap<String, u64>>,
     /// The counts of stages, faults and other events.
     pub totals: BTreeMap<String, u64>,
-    /// Whether clients started at feature level 0, and the cluster was upgraded while they worked.
+    /// Whether clients started at the previous release's feature level, and the cluster was upgraded while they worked.
     pub upgraded_under_load: bool,
     /// The most recent events, if tracing was enabled.
     pub recent_events: Vec<String>,
@@ -334,8 +334,8 @@ fn run_here(seed: u64, options: &Options) -> RunResult {
     }
 }
 
-/// How long clients work at feature level 0 before the upgrade, if they do. They do in a third of the seeds, or in a
-/// tenth in the small-object scenario.
+/// How long clients work at the previous release's feature level before the upgrade, if they do. They do in a third of
+/// the seeds, or in a tenth in the small-object scenario.
 fn upgrade_delay(seed: u64, options: &Options) -> Option<Duration> {
     let mut rng = Rng::new(seed).fork("raise");
     let (seeds, millis) = if options.small_scenario { (10, 0..500) } else { (3, 500..5000) };

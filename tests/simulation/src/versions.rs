@@ -26,8 +26,8 @@ pub const NEWEST: &str = "newest";
 /// The container that gets object lock.
 pub const LOCKED: &str = "locked";
 
-/// The name, policy and initial versioning of each container. Every feature level allows these settings. `Suspended`
-/// means that versioning is off; S3's Suspended is `Paused`.
+/// The name, policy and initial versioning of each container. `Suspended` means that versioning is off; S3's
+/// Suspended is `Paused`.
 pub const CONTAINERS: [(&str, &str, Versioning); 3] = [
     (TOGGLED, "COPIES3", Versioning::Suspended),
     (NEWEST, "EC22", Versioning::Unlimited),

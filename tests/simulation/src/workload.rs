@@ -126,8 +126,8 @@ pub struct ClientBugs {
     pub ignores_differences: bool,
     /// Has a source hand over at once, without stopping the writes and sending the last ones.
     pub skips_drain: bool,
-    /// Upgrades only to the last feature level at which dates are log time.
-    pub keeps_log_time_dates: bool,
+    /// Takes the number of a version, which is log time, for its date.
+    pub dates_by_log_time: bool,
     /// Writes as an operator, whom no account quota binds.
     pub ignores_quota: bool,
     /// Asks whether a host may stop without the reports about links.

@@ -55,6 +55,7 @@ impl Machine {
         config.join = context.join.clone();
         config.takeover_after = Duration::from_secs(5);
         config.partitions = context.partitions;
+        config.first_level = context.first_level;
         config.policies = policies();
         config.delete_grace = Duration::from_secs(2);
         config.pack_grace = Duration::ZERO;

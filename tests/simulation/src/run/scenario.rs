@@ -30,7 +30,7 @@ use crate::{
     workload::{ClientRole, WorkloadClient},
 };
 use futures::future::{OptionFuture, join};
-use model::VolumeId;
+use model::{VolumeId, level};
 use parking_lot::Mutex;
 use std::{sync::Arc, time::Duration};
 
@@ -150,7 +150,10 @@ pub(super) fn run_scenario(
         volumes: (0..4).map(|_| 1 + rng.below(2)).collect(),
         gateways: options.owners as usize,
     });
-    let mut cluster = Cluster::new(&size, options, sets_plan, disaster.as_ref(), &rng, observer);
+    let upgrade_after = upgrade_delay(seed, options);
+    let first_level = if upgrade_after.is_some() { level::FLOOR } else { level::HIGHEST };
+    let mut cluster =
+        Cluster::new(&size, options, first_level, sets_plan, disaster.as_ref(), &rng, observer);
     let mut runner = ScenarioRunner {
         cluster: &mut cluster,
         options,
@@ -172,7 +175,7 @@ pub(super) fn run_scenario(
     if let Some(scripted) = &options.scripted {
         return runner.play(scripted.body.clone());
     }
-    runner.start(upgrade_delay(seed, options).is_none())?;
+    runner.start()?;
     if options.members {
         return runner.change_and_restore();
     }
@@ -200,7 +203,7 @@ pub(super) fn run_scenario(
     if options.enabled_faults.losses && !options.small_scenario {
         runner.watch_health()?;
     }
-    runner.work(upgrade_delay(seed, options), seed.is_multiple_of(NOTIFICATION_SEEDS))?;
+    runner.work(upgrade_after, seed.is_multiple_of(NOTIFICATION_SEEDS))?;
     runner.finish()?;
     if seed % DELAYED_PUT_SEEDS == 1 {
         runner.deliver_delayed_puts()?;
@@ -325,17 +328,13 @@ impl ScenarioRunner<'_, '_> {
         Ok(std::mem::take(&mut *result.lock()))
     }
 
-    /// Starts the cluster, without faults. With `upgrades_first`, also upgrades it to the highest feature level.
-    fn start(&mut self, upgrades_first: bool) -> Result<(), String> {
+    /// Starts the cluster, without faults.
+    fn start(&mut self) -> Result<(), String> {
         let done = DoneCounter::default();
         let volumes = self.cluster.volumes();
         let observer = self.cluster.context.observer.clone();
-        observer.ledger().upgrade_started = upgrades_first;
-        let needs_keys = upgrades_first && !self.options.reencode;
+        let needs_keys = !self.options.reencode;
         self.spawn_client(SETUP_CLIENT, &done, |worker| async move {
-            if upgrades_first {
-                worker.upgrade().await;
-            }
             if needs_keys {
                 worker.create_keys(&observer).await?;
             }
@@ -372,12 +371,13 @@ impl ScenarioRunner<'_, '_> {
         if let Some(delay) = upgrade_after {
             clients += 1;
             let observer = self.cluster.context.observer.clone();
+            observer.ledger().awaits_upgrade = true;
             self.spawn_client(UPGRADER, &done, |worker| async move {
                 tokio::time::sleep(delay).await;
-                observer.ledger().upgrade_started = true;
                 worker.upgrade().await;
+                observer.ledger().awaits_upgrade = false;
                 observer.note(format_args!("the feature level is upgraded"));
-                worker.create_keys(&observer).await
+                Ok(())
             })?;
         }
         // Faults last about as long as most of the workload would take without them.

@@ -29,7 +29,7 @@ use futures::{
 use http::Method;
 use model::{
     ChangesQuery, Comparison, ContainerLock, CurrentVersion, PauseReason, Peer, ReplicationMode,
-    ReplicationRule, Version, VersionAttributes, VersionPosition, Versioning, Which, level,
+    ReplicationRule, Version, VersionAttributes, VersionPosition, Versioning, Which,
 };
 use parking_lot::Mutex;
 use std::{
@@ -196,16 +196,19 @@ impl Operator {
     pub(super) async fn set_up(&self, site: Site, versioning: Option<Versioning>) -> Outcome {
         let Writer { client, bucket, .. } = self.at(site);
         let (cluster, user) = (client.cluster(), OWNER.parse()?);
-        retry("the upgrade", || cluster.raise(level::HIGHEST)).await?;
+        loop {
+            let volumes = retry("the start", || cluster.volumes()).await?;
+            if volumes.iter().filter(|volume| volume.takes_chunks()).count() >= 4 {
+                break;
+            }
+            sleep(PAUSE).await;
+        }
         if let Some(versioning) = versioning {
             client.create_account(&ACCOUNT.parse()?).await?;
             client.users().create(&user, Role::Admin, &user_key()).await?;
             client.access_keys().create(&user, &ACCOUNT.parse()?, &SECRET.parse()?, None).await?;
             retry("creating the bucket", || bucket.create_container().versioning(versioning))
                 .await?;
-        }
-        while cluster.volumes().await?.iter().filter(|volume| volume.takes_chunks()).count() < 4 {
-            sleep(PAUSE).await;
         }
         Ok(())
     }

@@ -41,8 +41,8 @@ impl std::fmt::Display for Call {
 pub struct Ledger {
     calls: Vec<Call>,
     events: u64,
-    /// Whether the operator has begun to upgrade the cluster's feature level.
-    pub upgrade_started: bool,
+    /// Whether a partition may still be at the previous release's feature level.
+    pub awaits_upgrade: bool,
     /// Whether the access keys exist.
     pub has_access_keys: bool,
     /// The requests for the contested bucket name.

@@ -152,10 +152,7 @@ impl AccountOwner {
     }
 
     fn choose(&mut self, path: ObjectPath) -> (Protocol, Request) {
-        // The new calls are rare before the upgrade, when the feature level does not allow them yet. After it, the
-        // calls of release 0.1 are rare: old clients remain.
-        let upgrade_started = self.context.observer.ledger().upgrade_started;
-        if self.rng.one_in(12) == upgrade_started {
+        if self.rng.one_in(12) {
             return (Protocol::LegacyClient, self.legacy_request());
         }
         if let Some(setting) = self.setting(path) {
@@ -169,12 +166,14 @@ impl AccountOwner {
             return (Protocol::Swift, Request::Post(self.unique(), None));
         }
         let native_or_swift = if self.rng.one_in(3) { Protocol::Native } else { Protocol::Swift };
+        // The model ranks a restored version as the most recent one. Before the upgrade, it ranks by its number.
+        let may_restore = !self.context.observer.ledger().awaits_upgrade;
         match (self.rng.below(100), self.which(path)) {
             (0..12, which) => (Protocol::Swift, Request::Get(which)),
             (12..17, which) => (Protocol::Swift, Request::Head(which)),
             (17..25, _) => (Protocol::Swift, Request::Post(self.unique(), self.maybe_expiry())),
             (25..45, which) => (native_or_swift, Request::Delete(which, false)),
-            (45..57, Which::Number(number)) => {
+            (45..57, Which::Number(number)) if may_restore => {
                 (Protocol::Swift, Request::Restore(number, self.maybe_expiry()))
             }
             (57..71, _) => (native_or_swift, Request::List),

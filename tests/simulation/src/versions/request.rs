@@ -12,8 +12,7 @@ pub enum Protocol {
     Swift,
     /// The client library, with S3 semantics.
     Native,
-    /// The client library calls of release 0.1. Every feature level accepts them, and their writes return no version
-    /// ids.
+    /// The client library's calls `Commit` and `DeleteObject`, whose writes return no version ids.
     LegacyClient,
 }
 

@@ -73,7 +73,11 @@ impl WorkloadClient {
         let Some(version) = retry_until_ok(&put).await else { return Ok(None) };
         let written = began..=true_time();
         let show = || self.client.show_object(&self.account, &container, &name).version(version);
-        Ok(Some((retry_until_ok(show).await.entry, written)))
+        let mut entry = retry_until_ok(show).await.entry;
+        if self.bugs.dates_by_log_time {
+            entry.created = entry.version.0;
+        }
+        Ok(Some((entry, written)))
     }
 }
 

@@ -94,8 +94,7 @@ impl WorkloadClient {
     /// Upgrades the cluster to the highest feature level.
     pub async fn upgrade(&self) {
         let cluster = self.client.cluster();
-        let target = if self.bugs.keeps_log_time_dates { level::DATES - 1 } else { level::HIGHEST };
-        retry_until_ok(|| cluster.raise(target)).await;
+        retry_until_ok(|| cluster.raise(level::HIGHEST)).await;
     }
 
     /// Creates an admin with an access key in each account, and records that in the ledger.

@@ -372,7 +372,7 @@ fn detects_health_that_overstates_the_tolerance() {
 
 #[test]
 fn detects_dates_that_follow_log_time() {
-    let bugs = ClientBugs { keeps_log_time_dates: true, ..ClientBugs::default() };
+    let bugs = ClientBugs { dates_by_log_time: true, ..ClientBugs::default() };
     assert_fires_with(
         "from the right time",
         Invariant::Dated,

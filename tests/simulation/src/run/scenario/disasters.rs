@@ -49,10 +49,8 @@ impl ScenarioRunner<'_, '_> {
         observer.count(&format!("clusters: {:?}", plan.shape));
         let volumes = self.cluster.volumes();
         self.run_operator_task("the cluster to start", |worker| async move {
-            worker.upgrade().await;
-            worker.order(SetOrder::Paused(true)).await?;
             worker.await_volumes(volumes).await;
-            Ok(())
+            worker.order(SetOrder::Paused(true)).await
         })?;
         let early_state = views_of(&self.cluster.metas()[0]).pop_last();
         let recorder = Recorder::new(observer.clone());

@@ -9,7 +9,6 @@ impl ScenarioRunner<'_, '_> {
         let volumes = self.cluster.volumes();
         let scripted = ScriptedCluster::new(self.cluster, self.rng.fork("script"), orders.clone());
         self.spawn_client(OPERATOR, &done, |worker| async move {
-            worker.upgrade().await;
             worker.await_volumes(volumes).await;
             script(scripted).await;
             Ok(())

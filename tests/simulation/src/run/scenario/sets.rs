@@ -72,13 +72,12 @@ impl SetsRunner<'_, '_, '_> {
     }
 
     fn form_sets(&mut self) -> Result<(), String> {
-        self.runner.cluster.context.observer.ledger().upgrade_started = true;
-        self.runner.run_operator_task("the upgrade", |worker| async move {
-            worker.upgrade().await;
+        let volumes = self.runner.cluster.volumes();
+        self.runner.run_operator_task("the cluster to start", |worker| async move {
+            worker.await_volumes(volumes).await;
             worker.order(SetOrder::Paused(true)).await
         })?;
         let prepared = DoneCounter::default();
-        let volumes = self.runner.cluster.volumes();
         let witnesses = self.witnesses.clone();
         let purges_logs = self.plan.purges_logs;
         self.runner.spawn_client(SETUP_CLIENT, &prepared, |worker| async move {
