@@ -107,7 +107,7 @@ pub enum CommandResponse {
     },
     /// Response to [`RemoveObject`](crate::Command::RemoveObject).
     Removed(Removal),
-    /// Response to the commands from feature level 2 on that store or change a version.
+    /// Response to `StoreObject`, `CompleteUpload`, `DescribeObject`, `LockObject` and `MakeCurrent`.
     Stored(StoredVersion),
     /// Response to [`CreateUpload`](crate::Command::CreateUpload).
     UploadCreated { upload: UploadId },

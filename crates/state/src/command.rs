@@ -413,8 +413,7 @@ pub enum Command {
     ConfirmClock,
     /// Suspends the grants to those of these accounts that have no users and IAM roles. Returns `Done`.
     ///
-    /// This is a part of the upgrade to feature level 13. As for [`Self::RaiseFeatureLevel`], every replica
-    /// must support that level, but the partition need not have it yet.
+    /// The conversion of a store below feature level 13 logs it before it raises the level.
     SuspendUnusedGrants(Vec<AccountName>),
     /// Records the hash that checks the healing of a version that has none of its own. Does nothing if the version is
     /// gone, has a hash, or may have other data by now. Returns `Done`.

@@ -164,7 +164,7 @@ impl Entry {
             (_, Some(jump)) if features.has_dates() => {
                 postcard::serialize_with_flavor(&(3u8, self.ahead, jump, encoded), buffer)
             }
-            _ if features.has_revision_links() => {
+            _ if features.has_leader_clock() => {
                 postcard::serialize_with_flavor(&(2u8, self.ahead, encoded), buffer)
             }
             _ => postcard::serialize_with_flavor(&(1u8, encoded), buffer),

@@ -1,6 +1,6 @@
 //! The reasons for which a command is rejected, and their messages.
 //!
-//! The reply to a request is part of the replicated state. From feature level 12 on, a rejection is recorded as a
+//! The reply to a request is part of the replicated state. A rejection is recorded as a
 //! [`Reason`]: a code with arguments, and no wording. So the messages here can change freely, except that:
 //!
 //! - clients recognize a frozen container by the end of the message ([`model::Frozen::refused`]);

@@ -15,8 +15,23 @@ impl Features {
         Self(level)
     }
 
-    /// Version records link to the current version and to the null revision, and entries carry the leader's clock.
+    /// Version records link to the current version and to the null revision.
     pub(crate) fn has_revision_links(self) -> bool {
+        self.0 >= 2
+    }
+
+    /// Entries carry the leader's clock.
+    pub(crate) fn has_leader_clock(self) -> bool {
+        self.0 >= 2
+    }
+
+    /// A write treats an expired version as absent.
+    pub(crate) fn hides_expired_versions(self) -> bool {
+        self.0 >= 2
+    }
+
+    /// A command finds only the revisions that its protocol shows.
+    pub(crate) fn has_protocol_rules(self) -> bool {
         self.0 >= 2
     }
 

@@ -1,4 +1,4 @@
-//! Commands for access keys and the master key, from feature level 5 on. Secrets arrive encrypted.
+//! Commands for access keys and the master key. Secrets arrive encrypted.
 
 use model::{AccessKeyId, Sealed, UserName};
 use serde::{Deserialize, Serialize};
@@ -31,7 +31,7 @@ pub enum PutAccessKey {
         /// `None`: unchanged; `Some(None)`: none.
         policy: Option<Option<String>>,
     },
-    /// Creates a key like `New`, on behalf of its own user, who may change the policy later. From feature level 12 on.
+    /// Creates a key like `New`, on behalf of its own user, who may change the policy later.
     Own {
         id: AccessKeyId,
         user: UserName,
@@ -39,7 +39,7 @@ pub enum PutAccessKey {
         secret: Sealed,
         policy: Option<String>,
     },
-    /// Replaces the secret of a key, and keeps its restrictions. From feature level 12 on.
+    /// Replaces the secret of a key, and keeps its restrictions.
     Secret {
         id: AccessKeyId,
         /// The user for whom the secret was encrypted. Another user's key is *not found*.
@@ -54,11 +54,11 @@ pub enum PutAccessKey {
 pub struct AccessKeyRef {
     pub id: AccessKeyId,
     /// The user who makes the request; `None` for an operator. The keys of all other users are then *not found*, and
-    /// from feature level 12 on an operator's restrictions hold.
+    /// an operator's restrictions hold.
     pub acting_user: Option<UserName>,
 }
 
-/// Creates or changes an access key, and sets its expiry. From feature level 13 on.
+/// Creates or changes an access key, and sets its expiry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PutExpiringKey {
     /// The key, its other changes, and who makes them.

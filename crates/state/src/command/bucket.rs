@@ -33,7 +33,6 @@ pub struct PutDocument {
     pub container: ContainerId,
     /// Its incarnation, so that a delayed command cannot make a re-created container public.
     pub incarnation: u64,
-    /// The kind. Those that have a job need feature level 8.
     pub kind: DocumentKind,
     /// The configuration; `None` removes it.
     pub bytes: Option<Vec<u8>>,

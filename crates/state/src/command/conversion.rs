@@ -21,7 +21,7 @@ pub enum Conversion {
     FinishTransition(FinishTransition),
 }
 
-/// A conversion whose effect on redundancy does not follow from the parity of its codes (feature level 13). It involves
+/// A conversion whose effect on redundancy does not follow from the parity of its codes. It involves
 /// a provider, hosts or inline data, so the proposer has consulted the cluster map.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RatedConversion {

@@ -1,4 +1,4 @@
-//! Identities, from feature level 12 on, and suspensions, from feature level 13 on.
+//! Identities and suspensions.
 
 use super::Reserved;
 use model::{AccountName, Identity, IdentityKind, KeyHash, UserName};

@@ -1,4 +1,4 @@
-//! Commands of object lock, from feature level 4 on.
+//! Commands of object lock.
 
 use super::{CreateContainer, Flush};
 use model::{Condition, ContainerId, ContainerLock, ObjectName, Retention, Version, Which};

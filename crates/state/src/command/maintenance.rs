@@ -1,4 +1,4 @@
-//! Commands for workers and volume status (feature level 10).
+//! Commands for workers and volume status.
 
 use super::RegisterVolume;
 use model::{Drive, Passes, Worker, WorkerChange};
@@ -42,7 +42,7 @@ pub enum VolumeMark {
         /// Log time, in microseconds.
         down_since: u64,
     },
-    /// Gives a placeholder the identity of the volume that had its number (feature level 14). Changes nothing if the
+    /// Gives a placeholder the identity of the volume that had its number. Changes nothing if the
     /// number or the identity is taken.
     Identify(String),
 }

@@ -1,4 +1,4 @@
-//! Commands about metadata nodes, tokens and restores (feature level 11).
+//! Commands about metadata nodes, tokens and restores.
 
 use model::{BlobId, Members, Metachunk, Node};
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! Commands that move the data of small objects (feature level 9). Users see no change, so frozen containers do not
+//! Commands that move the data of small objects. Users see no change, so frozen containers do not
 //! block them, and a lock only if redundancy falls.
 
 use super::{METACHUNKS_PER_PAGE, Reserved, reencode::VersionKey};
@@ -60,7 +60,7 @@ pub struct StorePack {
     pub moves: Vec<PackMove>,
     /// The minimum time for which the packs that the objects leave keep their chunks, in microseconds.
     pub delete_grace: u64,
-    /// The names that resolve to the pack's policy, if the objects are to get that policy (feature level 12). Then
+    /// The names that resolve to the pack's policy, if the objects are to get that policy. Then
     /// an object moves only if its request is listed, which ends the request, or if its own policy is.
     #[serde(with = "crate::added")]
     pub relabel: Vec<PolicyName>,

@@ -153,7 +153,7 @@ pub enum ScanStep {
     },
     /// Removes the scan's record.
     Forget,
-    /// As `Advance`, among the parts of uploads, which follow the versions (feature level 6).
+    /// As `Advance`, among the parts of uploads, which follow the versions.
     AdvanceParts {
         /// The previous cursor.
         from: PartCursor,
@@ -162,7 +162,7 @@ pub enum ScanStep {
         /// The volume's chunks found in this step.
         found: Vec<DamagedChunk>,
     },
-    /// As `Advance`, among the packs, which follow the parts (feature level 9).
+    /// As `Advance`, among the packs, which follow the parts.
     AdvancePacks {
         /// The previous cursor.
         from: PackCursor,

@@ -1,4 +1,4 @@
-//! Writes under the quota of an account, from feature level 12 on.
+//! Writes under the quota of an account.
 
 use super::{Command, ImportBody};
 use model::{AccountName, PartitionId, Quota, Usage};
@@ -16,7 +16,7 @@ pub struct WithinQuota {
     pub command: Command,
 }
 
-/// What a partition tells the directory about the quotas of its accounts, from feature level 14 on.
+/// What a partition tells the directory about the quotas of its accounts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MarkQuotas {
     /// The partition that has the records of the accounts.

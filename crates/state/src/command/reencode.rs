@@ -1,4 +1,4 @@
-//! Commands that move stored data to another code or policy (feature level 12).
+//! Commands that move stored data to another code or policy.
 
 use model::{
     BlobId, Class, Condition, ContainerId, Extent, Failures, ObjectName, Policy, PolicyName,

@@ -1,4 +1,4 @@
-//! Commands for the sources of replication and for replicas, from feature level 12 on.
+//! Commands for the sources of replication and for replicas.
 //!
 //! A command that responds with [`Progress`](crate::CommandResponse::Progress) does a bounded amount of work.
 

@@ -1,4 +1,4 @@
-//! Commands on the revisions (versions and delete markers) of an object, from feature level 2 on. Each
+//! Commands on the revisions (versions and delete markers) of an object. Each
 //! performs a whole gateway request, by the rules of S3 or Swift.
 
 use super::{Commit, CommitExtent, CommitMode, ImportBody};
@@ -41,7 +41,7 @@ pub struct StoreObject {
     pub description: Description,
     /// When it expires or, by Swift's rules, ceases to be current; in seconds since 1970.
     pub delete_at: Option<u64>,
-    /// Its lock (feature level 4). Without a retention it gets the container's default.
+    /// Its lock. Without a retention it gets the container's default.
     pub lock: Lock,
     /// How long the chunks of versions it replaces are kept, in microseconds.
     pub delete_grace: u64,
@@ -53,9 +53,9 @@ pub struct StoreObject {
 /// The fields of [`StoreObject`] that came with later feature levels.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoreExtras {
-    /// Owner, ACL and encryption (feature level 6).
+    /// Owner, ACL and encryption.
     pub protection: Protection,
-    /// The request, for the event (feature level 8).
+    /// The request, for the event.
     pub cause: Option<Cause>,
 }
 
@@ -71,7 +71,7 @@ pub enum VersionPayload {
         /// Empty for an empty object.
         extents: Vec<CommitExtent>,
     },
-    /// In the command (feature level 9), which must have a content id, and a hash that the proposer has checked.
+    /// In the command, which must have a content id, and a hash that the proposer has checked.
     Bytes {
         /// The container's incarnation as the proposer read it.
         incarnation: u64,
@@ -119,11 +119,11 @@ pub struct RemoveObject {
     /// If set, a delete marker is written even if the object has no revision. The marker gets the container's policy,
     /// or else this one. Containers that never kept versions get no marker.
     pub marker_policy_if_missing: Option<PolicyName>,
-    /// Removes a version under governance retention too (feature level 4).
+    /// Removes a version under governance retention too.
     pub bypass: bool,
     /// How long the chunks are kept, in microseconds.
     pub delete_grace: u64,
-    /// The request, for the event (feature level 8).
+    /// The request, for the event.
     #[serde(with = "crate::added")]
     pub cause: Option<Cause>,
 }
@@ -154,7 +154,7 @@ pub struct DescribeObject {
     pub changes: DescriptionChanges,
     /// As [`StoreObject::delete_at`]. `None`: unchanged; `Some(None)`: never.
     pub delete_at: Option<Option<u64>>,
-    /// The ACL (feature level 6). `None`: unchanged; `Some(None)`: the default.
+    /// The ACL. `None`: unchanged; `Some(None)`: the default.
     #[serde(with = "crate::added")]
     pub grants: Option<Option<Vec<Grant>>>,
 }
@@ -198,7 +198,7 @@ pub struct ImportObject {
 /// The fields of [`ImportObject`] that came with later feature levels.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImportExtras {
-    /// Owner, ACL and encryption (feature level 6).
+    /// Owner, ACL and encryption.
     pub protection: Protection,
     /// When the revision was current (feature level 15).
     #[serde(with = "crate::added")]

@@ -1,4 +1,4 @@
-//! Commands for a second site, from feature level 13 on.
+//! Commands for a second site.
 
 use super::Command;
 use model::{
@@ -22,10 +22,10 @@ pub enum SetSite {
     DeleteMirror(AccountName),
     /// Changes a shared item together with its mark. Returns `Done`.
     Share(Box<Share>),
-    /// The same for an item to which this site has added restrictions. Feature level 14.
+    /// The same for an item to which this site has added restrictions.
     ShareRestricted(Box<Share>, Vec<Restriction>),
-    /// Records whether the source has suspended the account. A site that follows the source suspends it too. Feature
-    /// level 14. Returns `Done`.
+    /// Records whether the source has suspended the account. A site that follows the source suspends it too.
+    /// Returns `Done`.
     FollowSuspension {
         account: AccountName,
         /// The order that the account's mirror must have.

@@ -75,14 +75,14 @@ pub enum ImportBody {
         /// Its extents; `None` if its data was discarded.
         extents: Option<Vec<CommitExtent>>,
     },
-    /// The parts of an upload that the job made in the target (feature level 6).
+    /// The parts of an upload that the job made in the target.
     Parts {
         /// Its content id in the source, which it keeps.
         content: ContentId,
         upload: UploadId,
         parts: SelectedParts,
     },
-    /// Inline data (feature level 9).
+    /// Inline data.
     Bytes {
         /// Its content id in the source, which it keeps.
         content: ContentId,

@@ -1,4 +1,4 @@
-//! Commands for multipart uploads, from feature level 6 on.
+//! Commands for multipart uploads.
 
 use super::{Command, CommitExtent, CommitMode, ImportBody, Reserved};
 use crate::LogTime;
@@ -80,7 +80,7 @@ pub struct CompleteUpload {
     pub checksum: Option<Checksum>,
     /// As [`StoreObject::delete_at`](crate::StoreObject::delete_at).
     pub delete_at: Option<u64>,
-    /// The request, for the event (feature level 8).
+    /// The request, for the event.
     pub cause: Option<Cause>,
     /// How long the chunks of versions it replaces are kept, in microseconds.
     pub delete_grace: u64,

@@ -42,7 +42,7 @@ pub(crate) struct PartitionRecord {
     /// Added in format 2.
     #[serde(skip)]
     pub(crate) small: SmallCounters,
-    /// Queued transitions (feature level 12).
+    /// Queued transitions.
     #[serde(skip)]
     pub(crate) transitions: u64,
     /// Feature level 13.

@@ -40,7 +40,7 @@ impl ApplyContext<'_> {
 
     /// The leader's time of day, which is never later than log time. Entries below feature level 2 do not carry it.
     pub(super) fn clock(&self) -> Date {
-        if self.features().has_revision_links() {
+        if self.features().has_leader_clock() {
             self.leader_clock
         } else {
             self.log_time().assumed_date()

@@ -58,8 +58,7 @@ pub fn are_quotas_marked(directory: &dyn Read, partition: PartitionId) -> Result
     Ok(marked == Some(MarkedPartition::current(directory)?))
 }
 
-/// The usage of the containers that an account has in this partition, unfinished snapshots included. Zero below feature
-/// level 12.
+/// The usage of the containers that an account has in this partition, unfinished snapshots included.
 pub fn account_usage(view: &dyn Read, name: &AccountName) -> Result<Usage, Failure> {
     Ok(usage::read(view, name)?)
 }

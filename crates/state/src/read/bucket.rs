@@ -16,8 +16,7 @@ pub fn claim(view: &dyn Read, name: &ContainerName) -> Result<Option<Claim>, Fai
     Ok(kv::get(view, bucket_name::key(name).as_bytes())?)
 }
 
-/// The account of this partition's oldest container with a name, and a time that orders such containers. Needs feature
-/// level 13.
+/// The account of this partition's oldest container with a name, and a time that orders such containers.
 pub fn oldest_container(view: &dyn Read, name: &ContainerName) -> Result<Option<Claim>, Failure> {
     let mut oldest_first = kv::scan(view, &bucket_name::containers_named(name));
     let Some(pair) = oldest_first.next() else { return Ok(None) };

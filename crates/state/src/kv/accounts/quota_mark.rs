@@ -1,4 +1,4 @@
-//! Which accounts have a quota (only in the directory, from feature level 14 on). The limits themselves are properties of
+//! Which accounts have a quota (only in the directory). The limits themselves are properties of
 //! the accounts, in other partitions.
 
 use crate::{

@@ -1,4 +1,4 @@
-//! The usage of an account's containers in this partition, from feature level 12 on. Zero usage is not stored.
+//! The usage of an account's containers in this partition. Zero usage is not stored.
 
 use crate::{
     Fatal,

@@ -26,7 +26,7 @@ pub struct VolumeScan {
     /// Where it resumes among the parts of uploads, after the last version (format 2).
     #[serde(skip)]
     pub parts: Option<PartCursor>,
-    /// Where it resumes among the packs, after the last part (feature level 9).
+    /// Where it resumes among the packs, after the last part.
     #[serde(skip)]
     pub packs: Option<PackCursor>,
 }

@@ -308,7 +308,7 @@ fn remove_replaced(
         }
         Versioning::Suspended | Versioning::Paused => revisions.replaced(cx)?,
         // Overwrites are forbidden, so this finds only what no read returns, such as an expired version.
-        Versioning::Disabled if cx.features().has_revision_links() => revisions.replaced(cx)?,
+        Versioning::Disabled if cx.features().hides_expired_versions() => revisions.replaced(cx)?,
         Versioning::Disabled | Versioning::Unlimited | Versioning::Keep(_) => None,
     };
     if let Some(replaced) = replaced {

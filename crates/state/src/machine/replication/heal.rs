@@ -217,7 +217,7 @@ fn has_less_parity(command: &HealData, old: Option<Method>) -> bool {
     old.is_some_and(|old| command.extent.method.parity() < old.parity())
 }
 
-/// Checks that the version's lock allows the new code. From feature level 14 (`ONE_WRITER`) on, even a weaker code is
+/// Checks that the version's lock allows the new code. From feature level 14 on, even a weaker code is
 /// allowed, because the gateway has found the old data unreadable. Earlier gateways did not check that.
 fn permit_new_code(
     cx: &ApplyContext,

@@ -89,7 +89,7 @@ pub(crate) fn set(
     Ok(response)
 }
 
-/// Whether the replica belongs to the mirror of a whole account. False below the feature level `ONE_WRITER`.
+/// Whether the replica belongs to the mirror of a whole account. False below feature level 14.
 fn follows_account(cx: &ApplyContext, id: &ContainerId) -> Result<bool, ApplyError> {
     let is_of_account =
         replica::read(&cx.txn, id)?.is_some_and(|record| is_site_user(&record.user));

@@ -42,11 +42,10 @@ impl ObjectRevisions<'_> {
         }
     }
 
-    /// The version that a read returns. From feature level 2 on, an expired version does not count.
+    /// The version that a read returns. An expired version does not count.
     pub(crate) fn live(&self, cx: &ApplyContext) -> Result<Option<StoredRevision>, Fatal> {
         let Some((version, record)) = self.current(cx)? else { return Ok(None) };
-        // `has_revision_links` serves only as the test for feature level 2.
-        let is_expired = cx.features().has_revision_links() && record.is_expired(cx.clock());
+        let is_expired = cx.features().hides_expired_versions() && record.is_expired(cx.clock());
         if record.is_marker() || is_expired {
             return Ok(None);
         }
@@ -110,8 +109,7 @@ impl ObjectRevisions<'_> {
             Which::Null => self.null(cx)?,
             Which::Number(version) => self.find(cx, version)?,
         };
-        // Below feature level 2, every revision is visible.
-        if !cx.features().has_revision_links() {
+        if !cx.features().has_protocol_rules() {
             return Ok(revision);
         }
         Ok(revision.filter(|(_, record)| record.is_visible(Some(self.rules))))
