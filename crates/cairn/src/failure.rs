@@ -1,6 +1,6 @@
 //! Maps errors to a kind, a message and an exit code.
 
-use model::ErrorKind;
+use model::{ErrorCondition, ErrorKind};
 use serde::Serialize;
 use std::fmt;
 use transport::SecretError;
@@ -159,7 +159,7 @@ fn in_bucket_terms(cause: &(dyn std::error::Error + 'static)) -> String {
 /// Whether the store has rejected a login for its password, and not for a suspension or for too many attempts.
 pub fn is_rejected_login(cause: &(dyn std::error::Error + 'static)) -> bool {
     let Some(client::Error::Denied(denial)) = cause.downcast_ref() else { return false };
-    denial.kind == ErrorKind::Unauthenticated && denial.message.contains("the password is wrong")
+    denial.condition() == Some(ErrorCondition::WrongPassword)
 }
 
 impl From<anyhow::Error> for ErrorReport {

@@ -7,7 +7,7 @@ pub(crate) use advice::network_advice;
 
 use model::{
     ErrorCondition, ErrorKind, ReplicaRefusal, Subject, TraceId, VolumeId,
-    error_condition::TRACE_PREFIX,
+    error_condition::{TRACE_PREFIX, WRONG_PASSWORD_IN_0_5, wrong_password},
 };
 use serde::Serialize;
 use std::{fmt, io, path::Path};
@@ -138,6 +138,8 @@ pub struct VolumeFailure {
     pub reason: String,
     /// Whether the volume was full.
     pub full: bool,
+    /// Whether the server counts as up, and the network may keep this client from reaching it.
+    pub unreachable: bool,
 }
 
 impl fmt::Display for VolumeFailure {
@@ -211,8 +213,7 @@ impl Error {
         }
     }
 
-    /// For gateways and the command line: the condition that the message reports.
-    #[doc(hidden)]
+    /// The cause of the failure, if it is one that programs react to.
     pub fn condition(&self) -> Option<ErrorCondition> {
         match self {
             Self::Invalid(error)
@@ -221,6 +222,9 @@ impl Error {
             | Self::Exhausted(error)
             | Self::Unavailable(error)
             | Self::Indeterminate(error) => error.condition(),
+            Self::BelowQuorum { failures, .. } if failures.iter().any(|it| it.unreachable) => {
+                Some(ErrorCondition::Unreachable)
+            }
             _ => None,
         }
     }
@@ -310,13 +314,11 @@ impl Error {
 }
 
 impl From<model::Error> for Error {
-    fn from(mut error: model::Error) -> Self {
+    fn from(error: model::Error) -> Self {
         match (error.kind, error.subject) {
             (ErrorKind::Invalid, _) => Self::Invalid(error),
-            // Metadata nodes keep their words, because the command line of release 0.4 matches them.
-            (ErrorKind::Unauthenticated, _) if error.message == "the user or the key is wrong" => {
-                error.message = "the user or the password is wrong".to_owned();
-                Self::Denied(error)
+            (ErrorKind::Unauthenticated, _) if error.message == WRONG_PASSWORD_IN_0_5 => {
+                Self::Denied(wrong_password())
             }
             (ErrorKind::Unauthenticated | ErrorKind::Denied, _) => Self::Denied(error),
             (ErrorKind::NotFound, Subject::Account) => Self::NoSuchAccount(error),
@@ -379,6 +381,7 @@ mod tests {
             address: "127.0.0.1:1".into(),
             reason: "no".into(),
             full,
+            unreachable: false,
         };
         let kind =
             |failures| Error::BelowQuorum { metachunk: 0, durable: 0, needed: 5, failures }.kind();

@@ -1,5 +1,6 @@
 //! The error that crosses service boundaries.
 
+use crate::ErrorCondition;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -121,7 +122,7 @@ impl Subject {
 
 /// A failure as services report it: its kind, its subject, and a message that states what failed, where, and what to
 /// do.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[derive(Debug, Clone, Eq, Serialize, Deserialize, thiserror::Error)]
 #[error("{message}")]
 pub struct Error {
     /// The category of the failure.
@@ -130,12 +131,29 @@ pub struct Error {
     pub subject: Subject,
     /// The human-readable message.
     pub message: String,
+    /// The condition, if its sender has named it. Read it with [`Self::condition`]. Recorded replies do not store it.
+    #[serde(skip)]
+    pub code: Option<ErrorCondition>,
+}
+
+/// An error equals its recorded copy, which has no code.
+impl PartialEq for Error {
+    fn eq(&self, other: &Self) -> bool {
+        (self.kind, self.subject, &self.message, self.condition())
+            == (other.kind, other.subject, &other.message, other.condition())
+    }
 }
 
 impl Error {
     /// An error about `subject`.
     pub fn new(kind: ErrorKind, subject: Subject, message: impl Into<String>) -> Self {
-        Self { kind, subject, message: message.into() }
+        Self { kind, subject, message: message.into(), code: None }
+    }
+
+    /// Marks the error with a condition, which then holds whatever is added to its message.
+    #[must_use]
+    pub fn with_condition(self, condition: ErrorCondition) -> Self {
+        Self { code: Some(condition), ..self }
     }
 
     /// The request is invalid.

@@ -1,18 +1,22 @@
-//! Builds and recognizes the errors that differ from others only in their words.
+//! Builds and recognizes the errors that their kind and subject do not identify.
 //!
-//! [`Error`] is released and cannot gain a field. Other releases and scripts match these texts, so never reword them.
+//! Such an error has a code, which travels in a trailer. Release 0.5 has no codes and matches the texts, so keep these
+//! while it is the previous release. An error without a code is recognized by its text too.
 //!
 //! A name in a message can contain any of the texts. So a condition also has a fixed kind, and its text a fixed place.
 
+mod code;
 mod replica;
 
 pub use replica::ReplicaRefusal;
 
-use crate::{AccountName, ContainerName, Error, ErrorKind, PartitionId, SetId, Subject, TraceId};
+use crate::{AccountName, ContainerName, Error, ErrorKind, PartitionId, SetId, Subject};
 use std::time::Duration;
 
 /// Precedes the trace ID that the client library appends to a message. A closing parenthesis follows the ID.
 pub const TRACE_PREFIX: &str = " (trace ";
+
+pub(crate) const MAX_TRACE_ID_BYTES: usize = 128;
 
 /// Ends the rejection of a write to a frozen or fenced container.
 pub const FROZEN_UNTIL_THAWED: &str = "is frozen until somebody thaws it";
@@ -28,7 +32,6 @@ const OTHER_JOB: &str = "another job ";
 
 const QUOTA_EXCEEDED: &str = "the write exceeds a quota";
 
-/// The Python module `oio` matches the last three words.
 const NEEDS_LEVEL: &str = "the request needs feature level";
 
 const NEEDS_ENCRYPTION: &str = "has default encryption, and this write is not encrypted. A link or an \
@@ -39,6 +42,11 @@ const USER_SUSPENDED: &str = "the user is suspended: ask an operator to lift the
 
 const ACCOUNT_SUSPENDED: &str =
     "the user's account is suspended: ask an operator to lift the suspension";
+
+const WRONG_PASSWORD: &str = "the user or the password is wrong";
+
+/// How the metadata nodes of release 0.5 say [`ErrorCondition::WrongPassword`].
+pub const WRONG_PASSWORD_IN_0_5: &str = "the user or the key is wrong";
 
 const LOGIN_THROTTLED: &str = "too many failed logins: try again in ";
 
@@ -56,8 +64,6 @@ const DISKS_OVERLOADED: &str = "too many concurrent transfers wait for the disks
 const VOLUMES_STAY_DOWN: &str = "too many volumes are down for uploads: see `cairn cluster status`";
 
 const SET_STAYS_DOWN: &str = " has stopped responding: see `cairn member list`";
-
-const UPGRADE_CONTINUES: &str = "the upgrade is still reading the ACLs of all objects";
 
 /// Part of the error of a metadata node whose disk is too full for any command.
 pub const NOT_EVEN_DELETES: &str = "the node accepts no changes, not even deletes";
@@ -105,10 +111,8 @@ pub enum ErrorCondition {
     /// A gateway has given up a call early, because this partition has had no responsive leader for longer than an
     /// election takes.
     LeaderUnresponsive(PartitionId),
-    /// An upgrade is still running, and the caller repeats its request. Retries put their own words around the text, so
-    /// rely on this condition only after a call that has no user's names.
-    UpgradeContinues,
-    /// A daemon has another cluster secret. TLS and gRPC put their own words around the text, so the same limit applies.
+    /// A daemon has another cluster secret. TLS and gRPC put their own words around the text, so rely on this condition
+    /// only after a call that has no user's names.
     OtherPublicKey,
     /// A call has waited until its deadline for nodes or disks that work, but are too busy. A write may still be applied if the
     /// error is *indeterminate*.
@@ -119,11 +123,19 @@ pub enum ErrorCondition {
     DeletesRefused,
     /// The call needs another replica set, which has had no leader for longer than an election takes.
     SetStaysDown,
+    /// A login has an unknown user or a wrong password.
+    WrongPassword,
+    /// The client gets no response from a server in the cluster map. The message has advice about the network.
+    Unreachable,
 }
 
 impl Error {
     /// The condition that this error reports, if any. A trace ID in the message makes no difference.
     pub fn condition(&self) -> Option<ErrorCondition> {
+        self.code.or_else(|| self.condition_in_message())
+    }
+
+    fn condition_in_message(&self) -> Option<ErrorCondition> {
         use ErrorKind::{
             Conflict, Exhausted, Indeterminate, Invalid, Unauthenticated, Unavailable,
         };
@@ -159,7 +171,9 @@ impl Error {
                 Some(ErrorCondition::Overloaded)
             }
             (Unavailable | Indeterminate, Subject::Request) => {
-                unresponsive_leader(message).or_else(|| wrapped_condition(message))
+                let has_other_key = message.contains(OTHER_PUBLIC_KEY);
+                unresponsive_leader(message)
+                    .or(has_other_key.then_some(ErrorCondition::OtherPublicKey))
             }
             _ => None,
         }
@@ -168,8 +182,13 @@ impl Error {
 
 fn without_trace_id(message: &str) -> &str {
     let Some((before, after)) = message.rsplit_once(TRACE_PREFIX) else { return message };
-    let is_trace_id = after.strip_suffix(')').is_some_and(|id| id.parse::<TraceId>().is_ok());
-    if is_trace_id { before } else { message }
+    if after.strip_suffix(')').is_some_and(is_trace_id) { before } else { message }
+}
+
+/// The syntax of a trace ID, which lets the ID be told from the message before it.
+pub(crate) fn is_trace_id(text: &str) -> bool {
+    (1..=MAX_TRACE_ID_BYTES).contains(&text.len())
+        && text.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_.:/=+".contains(&b))
 }
 
 /// Only the ending identifies these conflicts, because a server may put the failed step before the message.
@@ -191,6 +210,9 @@ fn login_condition(message: &str) -> Option<ErrorCondition> {
     if message == USER_SUSPENDED || message == ACCOUNT_SUSPENDED {
         return Some(ErrorCondition::Suspended);
     }
+    if message == WRONG_PASSWORD || message == WRONG_PASSWORD_IN_0_5 {
+        return Some(ErrorCondition::WrongPassword);
+    }
     let number = message.strip_prefix(LOGIN_THROTTLED)?.strip_suffix(" s")?;
     Some(ErrorCondition::LoginThrottled { seconds: number.parse().ok()? })
 }
@@ -198,17 +220,6 @@ fn login_condition(message: &str) -> Option<ErrorCondition> {
 fn unresponsive_leader(message: &str) -> Option<ErrorCondition> {
     let (number, _) = message.strip_prefix(LEADER_OF)?.split_once(NOT_RESPONDED)?;
     Some(ErrorCondition::LeaderUnresponsive(PartitionId(number.parse().ok()?)))
-}
-
-/// The conditions whose text arrives inside the message of another layer.
-fn wrapped_condition(message: &str) -> Option<ErrorCondition> {
-    if message.contains(UPGRADE_CONTINUES) {
-        Some(ErrorCondition::UpgradeContinues)
-    } else if message.contains(OTHER_PUBLIC_KEY) {
-        Some(ErrorCondition::OtherPublicKey)
-    } else {
-        None
-    }
 }
 
 /// Whether a text quotes the operating system's error for a full disk or an exceeded disk quota. For libraries that
@@ -220,11 +231,13 @@ pub fn mentions_full_disk(text: &str) -> bool {
 pub(crate) fn frozen_until_thawed(container: &ContainerName) -> Error {
     let message = format!("container {container} {FROZEN_UNTIL_THAWED}");
     Error::new(ErrorKind::Conflict, Subject::Container, message)
+        .with_condition(ErrorCondition::Frozen)
 }
 
 pub(crate) fn frozen_for_snapshot(container: &ContainerName) -> Error {
     let message = format!("container {container} is frozen while a snapshot of it is made");
     Error::new(ErrorKind::Unavailable, Subject::Container, message)
+        .with_condition(ErrorCondition::Frozen)
 }
 
 /// [`ErrorCondition::Frozen`], for a new bucket in an account whose writes another site takes.
@@ -234,22 +247,12 @@ pub fn account_fenced(account: &AccountName) -> Error {
          there; here the account {FROZEN_UNTIL_THAWED}"
     );
     Error::new(ErrorKind::Conflict, Subject::Container, message)
+        .with_condition(ErrorCondition::Frozen)
 }
 
 pub(crate) fn quota_exceeded(subject: Subject, details: &str) -> Error {
     Error::new(ErrorKind::Exhausted, subject, format!("{QUOTA_EXCEEDED}: {details}"))
-}
-
-/// [`ErrorCondition::NeedsLevel`], from a client that has checked the level itself.
-pub fn needs_level(needed: u32) -> Error {
-    Error::unavailable(format!("{NEEDS_LEVEL} {needed}: run `cairn cluster upgrade`"))
-}
-
-/// [`ErrorCondition::NeedsLevel`], from a service of a cluster that is at `level`.
-pub fn cluster_needs_level(needed: u32, level: u32) -> Error {
-    Error::unavailable(format!(
-        "{NEEDS_LEVEL} {needed}, and the cluster is at {level}: run `cairn cluster upgrade`"
-    ))
+        .with_condition(ErrorCondition::QuotaExceeded)
 }
 
 /// [`ErrorCondition::NeedsLevel`], for a command that cannot enter the log of a partition at `level`.
@@ -258,6 +261,7 @@ pub fn partition_needs_level(needed: u32, level: u32) -> Error {
         "{NEEDS_LEVEL} {needed}, and the partition is at level {level}: run \
          `cairn cluster upgrade`, then repeat the request"
     ))
+    .with_condition(ErrorCondition::NeedsLevel)
 }
 
 /// [`ErrorCondition::NeedsLevel`], for a metadata node whose release does not know the level.
@@ -266,31 +270,43 @@ pub fn node_needs_level(needed: u32) -> Error {
         "{NEEDS_LEVEL} {needed}, and a metadata node runs an older release: install the new one on \
          every node; a cluster then needs `cairn cluster upgrade`"
     ))
+    .with_condition(ErrorCondition::NeedsLevel)
 }
 
 /// Builds [`ErrorCondition::NeedsEncryption`].
 pub fn needs_encryption(bucket: &str) -> Error {
     Error::new(ErrorKind::Invalid, Subject::Policy, format!("bucket {bucket} {NEEDS_ENCRYPTION}"))
+        .with_condition(ErrorCondition::NeedsEncryption)
 }
 
 pub(crate) fn user_suspended() -> Error {
     Error::new(ErrorKind::Unauthenticated, Subject::User, USER_SUSPENDED)
+        .with_condition(ErrorCondition::Suspended)
 }
 
 pub(crate) fn account_suspended() -> Error {
     Error::new(ErrorKind::Unauthenticated, Subject::User, ACCOUNT_SUSPENDED)
+        .with_condition(ErrorCondition::Suspended)
+}
+
+/// Builds [`ErrorCondition::WrongPassword`].
+pub fn wrong_password() -> Error {
+    Error::new(ErrorKind::Unauthenticated, Subject::User, WRONG_PASSWORD)
+        .with_condition(ErrorCondition::WrongPassword)
 }
 
 /// Builds [`ErrorCondition::LoginThrottled`]. The kind is *unauthenticated* or *exhausted*.
 pub fn login_throttled(kind: ErrorKind, wait: Duration) -> Error {
-    let seconds = wait.as_secs_f32().ceil();
+    let seconds = wait.as_secs_f32().ceil() as u32;
     Error::new(kind, Subject::User, format!("{LOGIN_THROTTLED}{seconds} s"))
+        .with_condition(ErrorCondition::LoginThrottled { seconds })
 }
 
 /// Builds [`ErrorCondition::JoinClockSkew`].
 pub fn join_clock_skew(skew_micros: u64) -> Error {
     let seconds = skew_micros as f64 / 1e6;
     Error::unavailable(format!("{JOIN_CLOCK_SKEW} by {seconds:.1} s: synchronise it"))
+        .with_condition(ErrorCondition::JoinClockSkew)
 }
 
 /// Builds [`ErrorCondition::LeaderUnresponsive`]. The kind is *unavailable*, or *indeterminate* for a write.
@@ -299,33 +315,31 @@ pub fn leader_unresponsive(kind: ErrorKind, partition: PartitionId, outage: Dura
     let message =
         format!("{LEADER_OF}{partition}{NOT_RESPONDED}{seconds} s: see `cairn cluster status`");
     Error::new(kind, Subject::Request, message)
+        .with_condition(ErrorCondition::LeaderUnresponsive(partition))
 }
 
 /// Builds [`ErrorCondition::Overloaded`] from the error of a call that has timed out.
 pub fn overloaded(kind: ErrorKind, timeout: &str) -> Error {
     let is_marked = timeout.ends_with(OVERLOADED);
     let message = if is_marked { timeout.to_owned() } else { format!("{timeout}; {OVERLOADED}") };
-    Error::new(kind, Subject::Request, message)
+    Error::new(kind, Subject::Request, message).with_condition(ErrorCondition::Overloaded)
 }
 
 /// Builds [`ErrorCondition::Overloaded`] for a transfer that the volumes' queues do not serve in time.
 pub fn disks_overloaded() -> Error {
-    Error::unavailable(DISKS_OVERLOADED)
+    Error::unavailable(DISKS_OVERLOADED).with_condition(ErrorCondition::Overloaded)
 }
 
 /// Builds [`ErrorCondition::VolumesStayDown`] from the reason for which a metachunk cannot be placed.
 pub fn volumes_stay_down(reason: &str) -> Error {
     Error::new(ErrorKind::Unavailable, Subject::Volume, format!("{reason}; {VOLUMES_STAY_DOWN}"))
+        .with_condition(ErrorCondition::VolumesStayDown)
 }
 
 /// Builds [`ErrorCondition::SetStaysDown`] from what has failed.
 pub fn set_stays_down(failure: &str, set: SetId) -> Error {
     Error::unavailable(format!("{failure}, because replica set {set}{SET_STAYS_DOWN}"))
-}
-
-/// Builds [`ErrorCondition::UpgradeContinues`].
-pub fn upgrade_continues() -> Error {
-    Error::unavailable(UPGRADE_CONTINUES)
+        .with_condition(ErrorCondition::SetStaysDown)
 }
 
 #[cfg(test)]

@@ -1,6 +1,9 @@
 //! Trace IDs, which identify an application's request in the logs of all servers.
 
-use crate::Error;
+use crate::{
+    Error,
+    error_condition::{MAX_TRACE_ID_BYTES, is_trace_id},
+};
 use std::{fmt, str::FromStr, sync::Arc};
 
 /// An ID that an application assigns to its request: 1 to 128 letters, digits and `-_.:/=+`. It contains no spaces or
@@ -10,7 +13,7 @@ pub struct TraceId(Arc<str>);
 
 impl TraceId {
     /// The longest id, in bytes.
-    pub const MAX_BYTES: usize = 128;
+    pub const MAX_BYTES: usize = MAX_TRACE_ID_BYTES;
 
     /// The id.
     pub fn as_str(&self) -> &str {
@@ -21,9 +24,7 @@ impl TraceId {
 impl FromStr for TraceId {
     type Err = Error;
     fn from_str(s: &str) -> Result<Self, Error> {
-        let is_valid = (1..=Self::MAX_BYTES).contains(&s.len())
-            && s.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_.:/=+".contains(&b));
-        match is_valid {
+        match is_trace_id(s) {
             true => Ok(Self(s.into())),
             false => Err(Error::invalid(format!(
                 "{:?} is not a trace id: use 1 to {} letters, digits and -_.:/=+",

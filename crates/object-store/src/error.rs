@@ -1,7 +1,7 @@
 //! Cairn's errors as those of `object_store`. The source of each is the client library's error.
 
 use crate::bucket::CairnStore;
-use cairn_client::{Error as CairnError, ErrorKind};
+use cairn_client::{Error as CairnError, ErrorKind, types::ErrorCondition};
 use object_store::{Error, path::Path};
 
 const STORE: &str = "Cairn";
@@ -51,9 +51,10 @@ impl CairnStore {
 }
 
 fn with_advice(mut error: CairnError) -> CairnError {
-    let is_wrong_login = error.kind() == ErrorKind::Unauthenticated && !error.is_suspended();
+    // After several failed logins, the message no longer has their cause.
+    let is_throttled = matches!(error.condition(), Some(ErrorCondition::LoginThrottled { .. }));
     let (inner, advice) = match &mut error {
-        CairnError::Denied(inner) if is_wrong_login && !inner.message.contains("check ") => {
+        CairnError::Denied(inner) if is_throttled => {
             (inner, "check the credentials that the client was built with")
         }
         CairnError::Indeterminate(inner) => {

@@ -9,6 +9,9 @@ pub struct Failure {
     pub subject: u32,
     #[prost(string, tag = "3")]
     pub message: ::prost::alloc::string::String,
+    /// `model::ErrorCondition::to_wire`, or 0 for none.
+    #[prost(uint64, tag = "4")]
+    pub condition: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Property {

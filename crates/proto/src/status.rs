@@ -1,13 +1,15 @@
 //! Conversions between errors and gRPC statuses.
 
 use crate::{LEVEL_HEADER, v1};
-use model::{Error, ErrorKind, Subject};
+use model::{Error, ErrorCondition, ErrorKind, Subject};
 use tonic::{Code, Status, metadata::MetadataValue};
 
 /// Trailer with the kind of an error.
 const KIND: &str = "x-cairn-kind";
 /// Trailer with the subject of an error.
 const SUBJECT: &str = "x-cairn-subject";
+/// Trailer with the condition of an error, if it has one.
+const CONDITION: &str = "x-cairn-condition";
 /// Trailer with the address of the leader, at which the caller should retry.
 pub const LEADER: &str = "x-cairn-leader";
 
@@ -48,6 +50,9 @@ pub fn to_status(error: &Error) -> Status {
     let (kind, subject) = numbers(error);
     status.metadata_mut().insert(KIND, number(kind));
     status.metadata_mut().insert(SUBJECT, number(subject));
+    if let Some(condition) = error.condition() {
+        status.metadata_mut().insert(CONDITION, condition.to_wire().into());
+    }
     status.metadata_mut().insert(LEVEL_HEADER, model::level::HIGHEST.into());
     status
 }
@@ -55,7 +60,8 @@ pub fn to_status(error: &Error) -> Status {
 impl From<Error> for v1::Failure {
     fn from(error: Error) -> Self {
         let (kind, subject) = numbers(&error);
-        Self { kind: kind as u32, subject: subject as u32, message: error.message }
+        let condition = error.condition().map_or(0, ErrorCondition::to_wire);
+        Self { kind: kind as u32, subject: subject as u32, message: error.message, condition }
     }
 }
 
@@ -64,7 +70,8 @@ impl From<v1::Failure> for Error {
         let subject = Subject::ALL.get(m.subject as usize).copied();
         // An unknown kind from a later release is still an error.
         let kind = kind_of(m.kind as usize).unwrap_or(ErrorKind::Internal);
-        Self::new(kind, subject.unwrap_or(Subject::Request), m.message)
+        let error = Self::new(kind, subject.unwrap_or(Subject::Request), m.message);
+        Self { code: ErrorCondition::from_wire(m.condition), ..error }
     }
 }
 
@@ -75,7 +82,8 @@ pub fn from_status(status: &Status) -> Error {
     let number = |key| -> Option<usize> { status.metadata().get(key)?.to_str().ok()?.parse().ok() };
     let kind = number(KIND).and_then(kind_of);
     let subject = number(SUBJECT).and_then(|n| Subject::ALL.get(n)).copied();
-    Error::new(
+    let wire = status.metadata().get(CONDITION).and_then(|value| value.to_str().ok()?.parse().ok());
+    let error = Error::new(
         kind.unwrap_or(match status.code() {
             Code::Unauthenticated => ErrorKind::Unauthenticated,
             Code::PermissionDenied => ErrorKind::Denied,
@@ -85,7 +93,8 @@ pub fn from_status(status: &Status) -> Error {
         }),
         subject.unwrap_or(Subject::Request),
         status.message(),
-    )
+    );
+    Error { code: wire.and_then(ErrorCondition::from_wire), ..error }
 }
 
 /// The leader's address in a status, if it has one.
@@ -114,6 +123,14 @@ mod tests {
                 assert_eq!(Error::from(v1::Failure::from(error.clone())), error);
             }
         }
+    }
+
+    #[test]
+    fn a_condition_travels_whatever_the_message_says() {
+        let condition = ErrorCondition::LoginThrottled { seconds: 3 };
+        let error = Error::unavailable("reworded").with_condition(condition);
+        assert_eq!(from_status(&to_status(&error)).condition(), Some(condition));
+        assert_eq!(Error::from(v1::Failure::from(error)).condition(), Some(condition));
     }
 
     #[test]

@@ -34,9 +34,9 @@ def _advice(error: Error) -> str | None:
         return "the storage option account= chooses the account"
     if isinstance(error, Denied) and error.kind == "unauthenticated":
         # After several failed logins, the message no longer has their cause.
-        subject = "they" if "check the credentials" in str(error) else "check the credentials, which"
+        subject = "they" if error._has_advice else "check the credentials, which"
         return f"{subject} come from the storage options, or else from CAIRN_CREDENTIALS or CAIRN_ACCESS_KEY"
-    if isinstance(error, Unavailable) and "internal ports" not in str(error):
+    if isinstance(error, Unavailable) and not error._has_advice:
         return "try again, and check `cairn status` and that this machine reaches the internal ports of every server"
     return None
 

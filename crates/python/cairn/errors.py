@@ -10,6 +10,8 @@ class Error(Exception):
     """A call failed. `kind` is the word that the command line prints for the failure."""
 
     kind: str = "internal"
+    # Whether the message already says to check the credentials, or the network.
+    _has_advice: bool = False
 
 
 class Invalid(Error, ValueError):

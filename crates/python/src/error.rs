@@ -1,6 +1,6 @@
 //! The library's errors as the exceptions of `cairn.errors`.
 
-use client::Error;
+use client::{Error, types::ErrorCondition};
 use pyo3::prelude::*;
 
 pub type Result<T> = std::result::Result<T, BindingError>;
@@ -74,6 +74,11 @@ fn exception(py: Python<'_>, class: &str, error: &Error) -> PyResult<PyErr> {
     }
     let exception = py.import("cairn.errors")?.getattr(class)?.call1((message,))?;
     exception.setattr("kind", error.kind().to_string())?;
+    let has_advice = matches!(
+        error.condition(),
+        Some(ErrorCondition::WrongPassword | ErrorCondition::Unreachable)
+    );
+    exception.setattr("_has_advice", has_advice)?;
     Ok(PyErr::from_value(exception))
 }
 

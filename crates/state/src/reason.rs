@@ -3,11 +3,11 @@
 //! The reply to a request is part of the replicated state. A rejection is recorded as a
 //! [`Reason`]: a code with arguments, and no wording. So the messages here can change freely, except that:
 //!
-//! - clients recognize a frozen container by the end of the message ([`model::Frozen::refused`]);
-//! - gateways recognize the rejections of a replica in the same way ([`ReplicaRefusal`]);
+//! - clients of release 0.5 recognize a frozen container by the end of the message ([`model::Frozen::refused`]);
+//! - its gateways recognize the rejections of a replica in the same way ([`ReplicaRefusal`]);
 //! - so a conflict about a container may end with a name only if the message begins with "another job";
 //! - scripts recognize a missing container by "no container", as `tests/released/cluster.py` does;
-//! - gateways recognize a quota in properties by the start of the message ([`Quota::is_exceeded_error`]).
+//! - gateways of 0.5 recognize a quota in properties by the start of the message ([`Quota::is_exceeded_error`]).
 //!
 //! A caller who may write or delete need not be allowed to read. So a message about an object or a quota has only what
 //! the request has named, and the rule that rejects it: no ETag, size, version, usage or other name. Older arguments of
@@ -19,9 +19,9 @@ use crate::{
 };
 use model::{
     AccessKeyId, AccountName, AccountNumber, BlobId, ChunkName, Class, ClusterId, ContainerId,
-    ContainerName, ContentId, Error, ErrorKind, Failures, IdentityName, KmsKey, LockMode,
-    MAX_ACCESS_KEYS, MAX_CHUNK_BLOCKS, MAX_CONDITIONS, MAX_DOCUMENT_BYTES, MAX_GRANTS, MAX_PARTS,
-    MAX_SMALL_BYTES, MAX_STEP_NAMES, MAX_WIDTH, Method, NodeId, ObjectName, PartitionId,
+    ContainerName, ContentId, Error, ErrorCondition, ErrorKind, Failures, IdentityName, KmsKey,
+    LockMode, MAX_ACCESS_KEYS, MAX_CHUNK_BLOCKS, MAX_CONDITIONS, MAX_DOCUMENT_BYTES, MAX_GRANTS,
+    MAX_PARTS, MAX_SMALL_BYTES, MAX_STEP_NAMES, MAX_WIDTH, Method, NodeId, ObjectName, PartitionId,
     PolicyName, Quota, ReplicaRefusal, Role, SetId, Subject, UploadId, Usage, UserName, Version,
     VolumeId, Which, Worker, WorkerChange, WriteId,
     error_condition::{FROZEN_FOR_GOOD, FROZEN_UNTIL_THAWED},
@@ -49,7 +49,8 @@ macro_rules! reasons {
                 match self {
                     $(Self::$name $({ $($field),* })? => {
                         $($(let _ = $field;)*)?
-                        Error::new(ErrorKind::$kind, Subject::$subject, $message)
+                        let error = Error::new(ErrorKind::$kind, Subject::$subject, $message);
+                        Error { code: self.condition(), ..error }
                     })*
                 }
             }
@@ -759,6 +760,29 @@ impl Reason {
 fn count(number: impl Display, noun: &str) -> String {
     let number = number.to_string();
     format!("{number} {noun}{}", if number == "1" { "" } else { "s" })
+}
+
+impl Reason {
+    /// The condition to which callers react, if there is one.
+    fn condition(&self) -> Option<ErrorCondition> {
+        use ErrorCondition::{Frozen, QuotaExceeded, Replica};
+        match self {
+            Self::ContainerFrozen { .. }
+            | Self::ContainerFrozenForSnapshot { .. }
+            | Self::LeaseOnFrozenContainer { .. }
+            | Self::FrozenByOtherJob { .. }
+            | Self::ContainerFenced { .. } => Some(Frozen),
+            Self::AccountQuotaExceeded { .. } | Self::ContainerQuotaExceeded { .. } => {
+                Some(QuotaExceeded)
+            }
+            Self::ReplicaReadOnly { .. } => Some(Replica(ReplicaRefusal::ReadOnly)),
+            Self::NotReplica { .. } => Some(Replica(ReplicaRefusal::NotReplica)),
+            Self::SessionEnded { .. } => Some(Replica(ReplicaRefusal::SessionEnded)),
+            Self::OtherSource { .. } => Some(Replica(ReplicaRefusal::OtherSource)),
+            Self::SourceRestored { .. } => Some(Replica(ReplicaRefusal::SourceRestored)),
+            _ => None,
+        }
+    }
 }
 
 /// The message of a check in `model`, repeated on the arguments that failed it.

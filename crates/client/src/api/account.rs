@@ -48,8 +48,8 @@ impl Client {
     }
 
     /// Deletes an account, and suspends its users. Fails with [`Error::Conflict`] while the account has containers or
-    /// IAM roles, or is suspended or mirrored. With a quota, it must also have no
-    /// users, groups or named policies. Its OIDC providers are deleted if it has no other identities.
+    /// IAM roles, or is suspended or mirrored. With a quota, it must also have no users, groups or named policies. Its
+    /// OIDC providers are deleted if it has no other identities.
     #[boxed]
     pub async fn delete_account(&self, account: &AccountName) -> Result<(), Error> {
         let metadata = &self.inner.metadata;

@@ -2,7 +2,7 @@
 
 use super::Error;
 use model::{
-    AccountName, ContainerId, ContainerName, ErrorKind, Subject,
+    AccountName, ContainerId, ContainerName, ErrorCondition, ErrorKind, Subject,
     error_condition::CHECK_CREDENTIALS, text::shell_word,
 };
 
@@ -48,9 +48,20 @@ impl Error {
     /// Adds the remedy to the rejection of the client's own password.
     pub(crate) fn with_password_advice(mut self) -> Self {
         if let Self::Denied(error) = &mut self
-            && error.message.ends_with("the password is wrong")
+            && error.condition() == Some(ErrorCondition::WrongPassword)
         {
             error.message += CHECK_CREDENTIALS;
+        }
+        self
+    }
+
+    /// Ends the error of a call or a read that has given up with the result of [`network_advice`], if there is one.
+    pub(crate) fn with_unreachable_server(mut self, advice: Option<String>) -> Self {
+        if let (Self::Unavailable(error) | Self::Indeterminate(error), Some(advice)) =
+            (&mut self, advice)
+        {
+            error.code = error.condition().or(Some(ErrorCondition::Unreachable));
+            error.message += &advice;
         }
         self
     }

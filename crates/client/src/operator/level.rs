@@ -8,9 +8,7 @@ use crate::{
 use boxed::boxed;
 use diagnosis::leaders;
 use futures::future::join_all;
-use model::{
-    ErrorCondition, ErrorKind, NodeId, PartitionId, Subject, error_condition, level::TLS_ONLY,
-};
+use model::{ErrorKind, NodeId, PartitionId, Subject, level::TLS_ONLY};
 use proto::v1::{self, directory_client::DirectoryClient};
 use serde::Serialize;
 
@@ -130,14 +128,7 @@ impl Cluster {
             check_only,
         };
         let route = CallRoute::Partition(partition);
-        let raise =
-            || call!(self.metadata, route, Write, DirectoryClient::raise_level, request.clone());
-        while let Err(error) = raise().await {
-            if error.condition() != Some(ErrorCondition::UpgradeContinues) {
-                return Err(error);
-            }
-            tracing::warn!("{}", error_condition::upgrade_continues());
-        }
+        call!(self.metadata, route, Write, DirectoryClient::raise_level, request).await?;
         Ok(())
     }
 }

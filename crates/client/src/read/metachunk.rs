@@ -298,15 +298,14 @@ impl ChunkSources<BlockStream> for MetachunkReader<'_> {
             self.context.servers.advice_if_unreachable(&volume.address, &loss.to_string())
         });
         let message = format!(
-            "stripe {} of metachunk {} cannot be read: fewer than {} intact fragments remain; {}{}",
+            "stripe {} of metachunk {} cannot be read: fewer than {} intact fragments remain; {}",
             stripe.number(),
             self.number,
             self.method.data(),
-            reasons.join("; "),
-            advice.unwrap_or_default()
+            reasons.join("; ")
         );
         if self.losses.iter().any(|(_, loss)| loss.is_transient()) {
-            Error::unavailable(message)
+            Error::unavailable(message).with_unreachable_server(advice)
         } else {
             Error::corrupt(message)
         }

@@ -27,7 +27,7 @@ use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 use map_cache::CachedMap;
 use model::{
     AccountName, ClusterMap, ContainerId, ContainerName, ErrorCondition, ErrorKind, PartitionId,
-    Slot, TraceId,
+    Slot, Subject, TraceId,
 };
 use parking_lot::Mutex;
 use rejection::explain_timeout;
@@ -529,10 +529,10 @@ impl MetadataRpc {
             if has_no_leader {
                 self.add_set(&mut failure.error.message, partition);
             }
-            if let Some(address) = self.never_reached(&self.servers(&map, partition, start)) {
-                failure.error.message += &network_advice(address);
-            }
-            return Err(timed_out(self.gave_up_error(failure.error, may_be_applied)));
+            let servers = self.servers(&map, partition, start);
+            let advice = self.never_reached(&servers).map(|address| network_advice(address));
+            let error = self.gave_up_error(failure.error, may_be_applied);
+            return Err(timed_out(error.with_unreachable_server(advice)));
         }
         let is_final = failure.is_partition_verdict() && !is_abandoned.load(Ordering::Relaxed);
         let error = Error::from(failure.error);
@@ -669,7 +669,14 @@ impl MetadataRpc {
             }
             _ => format!("gave up after {:?}; last attempt: {last_error}", self.call_timeout),
         };
-        if indeterminate { Error::indeterminate(message) } else { Error::unavailable(message) }
+        // These conditions describe the whole call. Any other describes only its last attempt.
+        let code = last_error.condition().filter(|condition| match condition {
+            ErrorCondition::Overloaded | ErrorCondition::OtherPublicKey => true,
+            ErrorCondition::SetStaysDown => !indeterminate,
+            _ => false,
+        });
+        let kind = if indeterminate { ErrorKind::Indeterminate } else { ErrorKind::Unavailable };
+        model::Error { code, ..model::Error::new(kind, Subject::Request, message) }.into()
     }
 
     pub(crate) fn record_leader(&self, partition: PartitionId, leader: Option<String>) {

@@ -15,10 +15,13 @@ impl ChunkClient {
     /// Adds that advice to the error of a write.
     pub(crate) fn with_network_advice(&self, mut error: Error) -> Error {
         if let Error::BelowQuorum { failures, .. } = &mut error {
-            let advice = failures
-                .iter()
-                .find_map(|failure| self.advice_if_unreachable(&failure.address, &failure.reason));
-            if let (Some(advice), Some(last)) = (advice, failures.last_mut()) {
+            let mut first_advice = None;
+            for failure in failures.iter_mut() {
+                let advice = self.advice_if_unreachable(&failure.address, &failure.reason);
+                failure.unreachable = advice.is_some();
+                first_advice = first_advice.or(advice);
+            }
+            if let (Some(advice), Some(last)) = (first_advice, failures.last_mut()) {
                 last.reason += &advice;
             }
         }

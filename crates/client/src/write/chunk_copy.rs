@@ -125,7 +125,13 @@ impl<'a> ExtentCopy<'a> {
                 Err(ChunkCopyError::Failed { reason, full }) => (reason, full),
             };
             let address = volume.address.clone();
-            self.failures.push(VolumeFailure { volume: volume.id, address, reason, full });
+            self.failures.push(VolumeFailure {
+                volume: volume.id,
+                address,
+                reason,
+                full,
+                unreachable: false,
+            });
             self.failed_tasks.push(task);
         }
     }

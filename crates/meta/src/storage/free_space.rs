@@ -14,7 +14,7 @@ pub use ballast::Ballast;
 
 use crate::Config;
 use diagnosis::DiskStatus;
-use model::{Error, ErrorKind, NodeId, Subject, error_condition::NOT_EVEN_DELETES};
+use model::{Error, ErrorCondition, ErrorKind, NodeId, Subject, error_condition::NOT_EVEN_DELETES};
 use parking_lot::Mutex;
 use std::{
     fmt,
@@ -331,7 +331,7 @@ impl SpaceMonitor {
         let how = format!(
             "full: {NOT_EVEN_DELETES}, until other files are removed from the file system of"
         );
-        self.exhausted_error(&how, why)
+        self.exhausted_error(&how, why).with_condition(ErrorCondition::DeletesRefused)
     }
 
     /// `how` says how full the disk is, and ends so that the directory's path can follow.

@@ -3,8 +3,8 @@
 use super::ErrorCondition;
 use crate::{ContainerName, Error, ErrorKind, Subject};
 
-/// The rejections that gateways must tell apart. [`ErrorKind`] and [`Subject`] cannot grow, so each is a *conflict*
-/// about a container whose message has a fixed ending.
+/// The rejections that gateways must tell apart. Each is a *conflict* about a container. Its position is its number on
+/// the wire, so add new ones at the end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReplicaRefusal {
     /// A client tried to change a replica.
@@ -28,7 +28,7 @@ impl ReplicaRefusal {
         Self::SourceRestored,
     ];
 
-    /// The end of the message, after the container's name. It must not change, because other releases match it.
+    /// The end of the message, after the container's name. Release 0.5 matches it.
     pub fn ending(self) -> &'static str {
         match self {
             Self::ReadOnly => {
@@ -50,6 +50,7 @@ impl ReplicaRefusal {
     pub fn error(self, container: &ContainerName) -> Error {
         let message = format!("container {container} {}", self.ending());
         Error::new(ErrorKind::Conflict, Subject::Container, message)
+            .with_condition(ErrorCondition::Replica(self))
     }
 
     /// Recognizes such an error.

@@ -20,8 +20,6 @@ fn examples(name: &str) -> Vec<(Error, ErrorCondition)> {
         (frozen_for_snapshot(&container), ErrorCondition::Frozen),
         (account_fenced(&account), ErrorCondition::Frozen),
         (quota_exceeded(Subject::Account, name), ErrorCondition::QuotaExceeded),
-        (needs_level(13), ErrorCondition::NeedsLevel),
-        (cluster_needs_level(13, 12), ErrorCondition::NeedsLevel),
         (partition_needs_level(13, 12), ErrorCondition::NeedsLevel),
         (node_needs_level(13), ErrorCondition::NeedsLevel),
         (needs_encryption(name), ErrorCondition::NeedsEncryption),
@@ -33,7 +31,7 @@ fn examples(name: &str) -> Vec<(Error, ErrorCondition)> {
             leader_unresponsive(ErrorKind::Unavailable, PartitionId(3), wait),
             ErrorCondition::LeaderUnresponsive(PartitionId(3)),
         ),
-        (upgrade_continues(), ErrorCondition::UpgradeContinues),
+        (wrong_password(), ErrorCondition::WrongPassword),
         (overloaded(ErrorKind::Indeterminate, "no response"), ErrorCondition::Overloaded),
         (volumes_stay_down("policy EC42"), ErrorCondition::VolumesStayDown),
         (set_stays_down("partition 2 cannot be read", SetId(1)), ErrorCondition::SetStaysDown),
@@ -66,8 +64,6 @@ fn the_texts_do_not_change() {
         "account c is fenced, because another site takes its writes: create the bucket there; here \
          the account is frozen until somebody thaws it",
         "the write exceeds a quota: c",
-        "the request needs feature level 13: run `cairn cluster upgrade`",
-        "the request needs feature level 13, and the cluster is at 12: run `cairn cluster upgrade`",
         "the request needs feature level 13, and the partition is at level 12: run `cairn cluster \
          upgrade`, then repeat the request",
         "the request needs feature level 13, and a metadata node runs an older release: install \
@@ -80,7 +76,7 @@ fn the_texts_do_not_change() {
         "too many failed logins: try again in 3 s",
         "the new node's clock is off by 1.5 s: synchronise it",
         "the leader of partition 3 has not responded for 2 s: see `cairn cluster status`",
-        "the upgrade is still reading the ACLs of all objects",
+        "the user or the password is wrong",
         "no response; the store is overloaded: send fewer requests, and see `cairn top`",
         "policy EC42; too many volumes are down for uploads: see `cairn cluster status`",
         "partition 2 cannot be read, because replica set 1 has stopped responding: see `cairn member list`",
@@ -101,8 +97,11 @@ fn every_condition_is_recognized_with_any_name_and_with_a_trace_id() {
     names.push("photos".to_owned());
     for name in names {
         for (error, condition) in examples(&name) {
-            assert_eq!(error.condition(), Some(condition), "{error}");
-            assert_eq!(traced(error).condition(), Some(condition), "{name}");
+            assert_eq!(error.code, Some(condition), "{error}");
+            assert_eq!(ErrorCondition::from_wire(condition.to_wire()), Some(condition));
+            let of_previous_release = Error { code: None, ..error };
+            assert_eq!(of_previous_release.condition(), Some(condition), "{name}");
+            assert_eq!(traced(of_previous_release).condition(), Some(condition), "{name}");
         }
     }
 }
@@ -148,13 +147,28 @@ fn a_frozen_container_is_recognized_in_each_wording() {
 }
 
 #[test]
-fn causes_are_recognized_after_the_retries_have_run_out() {
-    for (cause, condition) in [
-        (UPGRADE_CONTINUES, ErrorCondition::UpgradeContinues),
-        (OTHER_PUBLIC_KEY, ErrorCondition::OtherPublicKey),
-    ] {
-        let message = format!("gave up after 10s; last attempt: meta1:7800: {cause}");
-        assert_eq!(Error::unavailable(message.as_str()).condition(), Some(condition));
-        assert_eq!(Error::indeterminate(message).condition(), Some(condition));
+fn another_public_key_is_recognized_after_the_retries_have_run_out() {
+    let message = format!("gave up after 10s; last attempt: meta1:7800: {OTHER_PUBLIC_KEY}");
+    for error in [Error::unavailable(message.as_str()), Error::indeterminate(message)] {
+        assert_eq!(error.condition(), Some(ErrorCondition::OtherPublicKey));
+    }
+}
+
+#[test]
+fn a_wrong_password_is_recognized_in_the_words_of_the_previous_release() {
+    let error =
+        Error::new(ErrorKind::Unauthenticated, Subject::User, "the user or the key is wrong");
+    assert_eq!(error.condition(), Some(ErrorCondition::WrongPassword));
+}
+
+#[test]
+fn the_numbers_of_conditions_do_not_change() {
+    let number = |(_, condition): (Error, ErrorCondition)| condition.to_wire() >> 32;
+    let mut numbers = Vec::from_iter(examples("c").into_iter().map(number));
+    numbers.dedup();
+    assert_eq!(numbers, [1, 2, 4, 5, 6, 7, 8, 9, 15, 11, 12, 14, 3]);
+    assert_eq!(ErrorCondition::Replica(ReplicaRefusal::SourceRestored).to_wire(), (3 << 32) + 4);
+    for unknown in [0, (3 << 32) + 99, 999 << 32] {
+        assert_eq!(ErrorCondition::from_wire(unknown), None);
     }
 }

@@ -82,8 +82,9 @@ impl AttemptError {
 
     /// The error of a call that was never sent.
     pub(super) fn not_sent(error: Error) -> Self {
-        let kind = error.kind();
-        let error = model::Error::new(kind, Subject::Request, error.to_string());
+        let (kind, code) = (error.kind(), error.condition());
+        let error =
+            model::Error { code, ..model::Error::new(kind, Subject::Request, error.to_string()) };
         let is_transient = matches!(kind, ErrorKind::Unavailable | ErrorKind::Indeterminate);
         let retryable = is_transient && !needs_higher_level(&error);
         Self { error, retryable, may_be_applied: false, leader: None, is_response: false }

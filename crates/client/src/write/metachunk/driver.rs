@@ -302,7 +302,13 @@ impl WritePlanDriver {
         let address = self.volumes.get(volume).map_or("", |v| &v.address).to_owned();
         tracing::debug!(%volume, address, reason, metachunk = self.number, "cannot write a chunk");
         self.context.servers.health.record_failure(*volume);
-        self.failures.push(VolumeFailure { volume: *volume, address, reason, full });
+        self.failures.push(VolumeFailure {
+            volume: *volume,
+            address,
+            reason,
+            full,
+            unreachable: false,
+        });
     }
 
     fn execute(

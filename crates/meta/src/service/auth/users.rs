@@ -49,9 +49,7 @@ impl Services {
         call: Option<Arc<SupervisedCall>>,
     ) -> Result<v1::LoginResponse, RequestError> {
         let call = &call.ok_or_else(denied)?;
-        let rejected = || {
-            Error::new(ErrorKind::Unauthenticated, Subject::User, "the user or the key is wrong")
-        };
+        let rejected = error_condition::wrong_password;
         // Read on the leader, so that a deleted user gets no new token from any node.
         let view = self.node.directory().linearizable_view().await?;
         let key: UserKey = message.key.parse().map_err(|_| rejected())?;
