@@ -234,6 +234,6 @@ mod tests {
             request: None,
             command,
         };
-        entry.encode(model::level::ACCESS_KEYS).unwrap();
+        entry.encode(model::level::HIGHEST).unwrap();
     }
 }
