@@ -4,6 +4,7 @@ mod commands;
 mod copy;
 mod import;
 mod mirror;
+mod old_site;
 mod replica;
 mod restores;
 
