@@ -1,13 +1,15 @@
-//! A mirror whose replica is more than one release behind.
+//! A mirror whose other site is more than one release behind.
 
 use super::Site;
 use crate::harness::Scene;
 use ::replication::{
-    ERROR_HEADER, ErrorKind,
+    ERROR_HEADER, Error, ErrorKind, Open,
     wire::{self, Call, Reply, Request},
 };
-use model::{Checkpoints, JobId, Peer};
+use http::Method;
+use model::{Checkpoints, JobId, Peer, Versioning};
 use parking_lot::Mutex;
+use provider::api::ApiRequest;
 use std::{io, sync::Arc};
 use tokio::{
     io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader},
@@ -89,4 +91,26 @@ fn a_replica_that_is_two_releases_behind_gets_no_settings_and_no_objects() {
     for request in rejected.lock().iter() {
         assert!(matches!(request, Request::InSession(_, Call::LostHistory(_))), "{request:?}");
     }
+}
+
+#[test]
+fn a_replica_rejects_the_progress_of_an_old_source() {
+    let scene = Scene::new();
+    let site = Site::single(&scene);
+    site.run("replication accept photos --user default:mirror").ok();
+    let send = |message: Request| {
+        let request = ApiRequest::object(Method::POST, "photos", "").query("cairn-replica", "old");
+        scene.run(site.s3().send(request.bytes(wire::frame(&message))))
+    };
+    let source = Peer::named(b"source");
+    let open = Open { source, discard: false, versioning: Versioning::Unlimited, lock: None };
+    let frame = scene.run(send(Request::Open(open)).unwrap().collect(1 << 20)).unwrap();
+    let Ok(Reply::Opened { session, .. }) = wire::decode_rest(&frame[wire::PREFIX_BYTES..]) else {
+        panic!("no session was opened");
+    };
+
+    let progress = Call::Progress { complete_up_to: None, checkpoint: 1 };
+    let error = Error::from(send(Request::InSession(session, progress)).err().unwrap());
+    assert_eq!(error.kind, ErrorKind::Rejected);
+    assert!(error.message.contains("more than one release behind"), "{error}");
 }
