@@ -5,6 +5,7 @@ use cairn_client::{
     AccessKeyId, Client, Error, SecretKey, UserKey, UserName,
     admin::{Role, SealingKey},
 };
+use model::level;
 
 fn key_pair(byte: u8) -> (AccessKeyId, SecretKey) {
     (AccessKeyId::generate([byte; 18]), SecretKey::generate([byte; 40]))
@@ -91,8 +92,7 @@ async fn no_call_can_lock_a_running_cluster_out_of_its_master_key() {
 
 #[tokio::test]
 async fn the_upgrade_ends_earlier_tokens_and_clients_log_in_again() {
-    let cluster = StoreFixture::start_at_level_1().await;
-    cluster.client.cluster().raise(model::level::TLS_ONLY - 1).await.unwrap();
+    let cluster = StoreFixture::start_with(None, |config| config.first_level = level::FLOOR).await;
     let (alice, as_alice) = create_admin(&cluster.client, "acme:alice").await;
     let user = cluster.client.users().show(&alice).await.unwrap();
     let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
@@ -106,7 +106,7 @@ async fn the_upgrade_ends_earlier_tokens_and_clients_log_in_again() {
     let recorded = as_alice.with_token(&secret().keys().tokens.mint(&claims));
     recorded.access_keys().list(None).await.unwrap();
 
-    let cluster = cluster.upgrade().await;
+    cluster.client.cluster().raise(level::HIGHEST).await.unwrap();
     assert!(matches!(recorded.access_keys().list(None).await, Err(Error::Denied(_))));
     as_alice.access_keys().list(None).await.unwrap();
     cluster.stop().await;

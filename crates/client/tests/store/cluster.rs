@@ -58,22 +58,17 @@ impl StoreFixture {
     /// KiB, `TINY` (1) of 64 KiB, and `BY_SIZE`, which stores up to 100 KiB as `COPIES` and more as `EC`. The chunks of
     /// deleted objects are kept.
     pub async fn start() -> Self {
-        Self::start_with(None, |_| ()).await.upgrade().await
+        Self::start_with(None, |_| ()).await
     }
 
     /// Like `start`, but the chunks of deleted objects are deleted immediately.
     pub async fn start_without_grace() -> Self {
-        Self::start_with(None, |config| config.delete_grace = Duration::ZERO).await.upgrade().await
+        Self::start_with(None, |config| config.delete_grace = Duration::ZERO).await
     }
 
     /// Like `start`, but the chunks of deleted objects are deleted after `grace`.
     pub async fn start_with_grace(grace: Duration) -> Self {
-        Self::start_with(None, |config| config.delete_grace = grace).await.upgrade().await
-    }
-
-    /// Starts a cluster at the feature level of release 0.1.
-    pub async fn start_at_level_1() -> Self {
-        Self::start_with(None, |_| ()).await
+        Self::start_with(None, |config| config.delete_grace = grace).await
     }
 
     /// Starts a cluster that accepts inline data of up to 128 KiB, with a [`manual_packer`].
@@ -86,7 +81,7 @@ impl StoreFixture {
         packing: packer::Config,
         adjust: impl FnOnce(&mut meta::Config),
     ) -> Self {
-        Self::start_with(Some(packing), adjust).await.upgrade().await
+        Self::start_with(Some(packing), adjust).await
     }
 
     /// Packs all inline data.
@@ -123,16 +118,7 @@ impl StoreFixture {
             .unwrap()
     }
 
-    /// Raises the feature level to the highest.
-    pub async fn upgrade(self) -> Self {
-        let cluster = self.client.cluster();
-        cluster.raise(cluster.levels(&[]).await.unwrap().known).await.unwrap();
-        // Refresh the map, so that the client has the inline limit.
-        cluster.map().await.unwrap();
-        self
-    }
-
-    /// Starts a cluster at feature level 1.
+    /// Like `start`, with a packer if it has settings, and with other settings for the metadata node.
     pub async fn start_with(
         packing: Option<packer::Config>,
         adjust: impl FnOnce(&mut meta::Config),
@@ -262,6 +248,8 @@ impl StoreFixture {
             tasks: work,
         };
         cluster.wait_for_volumes().await;
+        // Refresh the map, so that the client has the inline limit.
+        cluster.client.cluster().map().await.unwrap();
         cluster
     }
 
@@ -281,8 +269,8 @@ impl StoreFixture {
         within("all volumes are registered", waiting).await;
     }
 
-    /// Locates an object in [`stones`] with the request that release 0.1 sends.
-    pub async fn locate_as_release_0_1(&self, name: &str) -> Result<v1::Object, Error> {
+    /// Locates an object in [`stones`] with a request that sets no option.
+    pub async fn locate_without_options(&self, name: &str) -> Result<v1::Object, Error> {
         let (account, container, object) = ("acme".into(), "stones".into(), name.into());
         let request = v1::LocateRequest { account, container, object, ..Default::default() };
         let response = MetadataClient::new(self.channel.clone()).locate(request).await;

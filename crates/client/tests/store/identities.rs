@@ -1,12 +1,12 @@
 //! Identities, KMS keys and the reach of bucket policies.
 
-use crate::cluster::{StoreFixture, account, container, manual_packer, object, stones};
+use crate::cluster::{StoreFixture, account, manual_packer};
 use cairn_client::Error;
 use futures::{TryStreamExt, future::try_join_all};
 use model::{
-    AccountNumber, Grant, Grantee, Identity,
+    AccountNumber, Identity,
     IdentityKind::{self, Group, Policy, Provider, User},
-    IdentityName, KmsKey, KmsKeyRef, Permission, PoliciesBind, Protection, Role, Sealed, SecretKey,
+    IdentityName, KmsKey, KmsKeyRef, PoliciesBind, Role, Sealed, SecretKey,
 };
 
 fn new(kind: IdentityKind, name: &str) -> Identity {
@@ -14,16 +14,11 @@ fn new(kind: IdentityKind, name: &str) -> Identity {
 }
 
 #[tokio::test]
-async fn a_user_keeps_its_identity_through_an_upgrade_and_a_restore() {
-    let cluster = StoreFixture::start_at_level_1().await;
-    cluster.client.cluster().raise(11).await.unwrap();
+async fn a_user_keeps_its_identity_through_a_restore() {
+    let cluster = StoreFixture::start().await;
     let admin = cluster.create_user("u", Role::Admin, "acme").await;
     let (iam, name) = (cluster.client.iam(), new(User, "acme:u").name);
     let before = iam.resolve(&name).await.unwrap().unwrap();
-    let error = iam.revoke_sessions(&name).await.unwrap_err();
-    assert!(error.to_string().contains("cairn cluster upgrade"), "{error}");
-
-    let cluster = cluster.upgrade().await;
     let only_s3 = cluster.client.cluster().set_policies_bind(PoliciesBind::S3).await;
     assert_eq!(only_s3.unwrap_err().kind(), model::ErrorKind::Invalid);
     cluster.client.cluster().set_policies_bind(PoliciesBind::All).await.unwrap();
@@ -36,53 +31,6 @@ async fn a_user_keeps_its_identity_through_an_upgrade_and_a_restore() {
     let after = cluster.client.iam().resolve(&name).await.unwrap().unwrap();
     assert_eq!((after.identity.id, after.identity.session_generation), (before.identity.id, 8));
     assert_ne!(after.cluster_generation, before.cluster_generation);
-    cluster.stop().await;
-}
-
-#[tokio::test]
-async fn an_upgrade_suspends_the_grants_to_names_without_a_user() {
-    check_grants_are_suspended(store_with_old_grants().await.upgrade().await).await;
-}
-
-#[tokio::test]
-async fn a_restore_of_an_old_backup_suspends_the_grants_to_names_without_a_user() {
-    let cluster = store_with_old_grants().await;
-    let backup = cluster.node.backup().unwrap().try_collect::<Vec<_>>().await.unwrap().concat();
-    check_grants_are_suspended(cluster.restore(&backup, manual_packer()).await).await;
-}
-
-async fn store_with_old_grants() -> StoreFixture {
-    let cluster = StoreFixture::start_at_level_1().await;
-    let client = &cluster.client;
-    let acme = account("acme");
-    client.cluster().raise(11).await.unwrap();
-    client.create_account(&account("exists")).await.unwrap();
-    cluster.create_user("old", Role::Reader, "has-user").await;
-    let grant =
-        Grant { grantee: Grantee::Account(account("grantee")), permission: Permission::Read };
-    let protection =
-        Protection { owner: Some(account("owner")), grants: Some(vec![grant]), encryption: None };
-    stones(client).put_object(&object("o"), "data").protection(protection).await.unwrap();
-    client
-        .update_container(&acme, &container("stones"))
-        .set("swift:x-container-read", ".r:*,reader:u,exists,has-user")
-        .set("swift:x-container-write", "writer,*:keystone:u")
-        .await
-        .unwrap();
-    let acl = r#"{"read-only":["auditor:u"]}"#;
-    client.update_account(&acme).set("swift:x-account-access-control", acl).await.unwrap();
-    cluster
-}
-
-async fn check_grants_are_suspended(cluster: StoreFixture) {
-    let deleted = ["grantee", "owner", "reader", "writer", "keystone", "auditor", "exists"];
-    for name in deleted.into_iter().chain(["acme", "has-user", "unnamed"]) {
-        cluster.create_user("u", Role::Reader, name).await;
-        let user = new(User, &format!("{name}:u")).name;
-        let policies = cluster.client.iam().resolve(&user).await.unwrap().unwrap().policies;
-        let is_marked = policies.iter().any(|policy| policy.name == "NameOfDeletedAccount");
-        assert_eq!(is_marked, deleted.contains(&name), "{name}");
-    }
     cluster.stop().await;
 }
 
@@ -101,23 +49,6 @@ async fn the_library_cannot_store_an_operator_role_for_every_token() {
     let error = cluster.client.iam().put(&role).await.unwrap_err();
     assert!(error.to_string().contains("must require a claim"), "{error}");
     assert_eq!(cluster.client.iam().get(&role.name).await.unwrap(), None);
-    cluster.stop().await;
-}
-
-#[tokio::test]
-async fn a_condition_key_that_older_gateways_cannot_parse_needs_the_upgrade() {
-    let cluster = StoreFixture::start_at_level_1().await;
-    cluster.client.cluster().raise(12).await.unwrap();
-    let mut policy = new(Policy, "acme:p");
-    let rule = r#""Effect": "Deny", "Action": "s3:*", "Resource": "*""#;
-    let condition = r#"{"NumericLessThan": {"s3:TlsVersion": "1.2"}}"#;
-    policy.add_version(format!(r#"{{"Statement": {{{rule}, "Condition": {condition}}}}}"#), 7);
-    let error = cluster.client.iam().put(&policy).await.unwrap_err();
-    assert!(error.to_string().contains("need feature level 13"), "{error}");
-
-    let cluster = cluster.upgrade().await;
-    cluster.client.create_account(&account("acme")).await.unwrap();
-    cluster.client.iam().put(&policy).await.unwrap();
     cluster.stop().await;
 }
 

@@ -80,7 +80,7 @@ async fn no_committed_chunk_is_released_to_its_uploader() {
     stones.create_container().await.unwrap();
     stones.put_object(&object("o"), test_data(200_000)).await.unwrap();
     let located =
-        model::Object::try_from(cluster.locate_as_release_0_1("o").await.unwrap()).unwrap();
+        model::Object::try_from(cluster.locate_without_options("o").await.unwrap()).unwrap();
     let chunks = Vec::from_iter(located.extents()[0].chunks());
     assert_eq!(chunks.len(), 6);
     for (volume, chunk) in chunks {

@@ -15,7 +15,6 @@ mod descriptions;
 mod encryption;
 mod error_messages;
 mod identities;
-mod levels;
 mod links;
 mod locks;
 mod objects;

@@ -216,7 +216,7 @@ async fn concurrent_old_clients_unpack_an_object_once() {
     cluster.pack().await;
     put_all(&cluster, &[2], "TINY").await;
     let calls =
-        ["100000", "2"].repeat(4).into_iter().map(|name| cluster.locate_as_release_0_1(name));
+        ["100000", "2"].repeat(4).into_iter().map(|name| cluster.locate_without_options(name));
     for located in futures::future::join_all(calls).await {
         assert_eq!(located.unwrap().extents.len(), 1);
     }

@@ -34,7 +34,7 @@ async fn ranges_cross_the_boundaries_of_parts() {
     assert!(stones.append_object(&o, "more").await.is_err());
     stones.update_object(&o).mime_type("a/b").await.unwrap();
     assert_eq!(stones.show_object(&o).await.unwrap().entry.notes, opened.object().entry.notes);
-    let flat = cluster.locate_as_release_0_1("o").await.unwrap();
+    let flat = cluster.locate_without_options("o").await.unwrap();
     assert_eq!((flat.extents.len(), flat.entry.unwrap().mime_type), (3, "a/b".into()));
 
     UploadFixture::new(&cluster.client, "o", "EC").await.complete_with_sizes(&[0]).await;
@@ -50,7 +50,7 @@ async fn no_call_stops_at_the_first_page_of_parts() {
         .await
         .complete_with_sizes(&[3; 1025])
         .await;
-    let rejection = cluster.locate_as_release_0_1("o").await.unwrap_err();
+    let rejection = cluster.locate_without_options("o").await.unwrap_err();
     assert!(rejection.message.contains("1024 parts"), "{rejection}");
     let located = stones.locate_object(&o).await.unwrap();
     assert_eq!((located.object.extents().len(), located.chunks[1024].extent), (1025, 1024));

@@ -42,7 +42,7 @@ async fn ciphertext_is_returned_only_on_request_and_copies_keep_the_key() {
         assert!(matches!(stones.get_object(o).await, Err(Error::Invalid(_))));
         assert!(matches!(stones.truncate_object(o, 1).await, Err(Error::Invalid(_))));
         assert!(stones.append_object(o, "clear").await.is_err());
-        assert!(cluster.locate_as_release_0_1(o.as_str()).await.is_err());
+        assert!(cluster.locate_without_options(o.as_str()).await.is_err());
         assert_eq!(stones.get_object(o).cipher_text().await.unwrap().bytes().await.unwrap(), data);
 
         let link = || stones.link_object(o).to(&acme, &linked, o);

@@ -43,18 +43,17 @@ fn packing() -> packer::Config {
     }
 }
 
-async fn start_at_level_11(delete_grace: Duration) -> StoreFixture {
+async fn start_with_grace(delete_grace: Duration) -> StoreFixture {
     let cluster =
         StoreFixture::start_with(Some(packing()), |config| config.delete_grace = delete_grace)
             .await;
     set_free(&cluster, 900 << 20).await;
-    cluster.client.cluster().raise(11).await.unwrap();
     cluster.client.cluster().map().await.unwrap();
     cluster
 }
 
 async fn start() -> StoreFixture {
-    start_at_level_11(Duration::ZERO).await.upgrade().await
+    start_with_grace(Duration::ZERO).await
 }
 
 async fn eventually(description: &str, condition: impl AsyncFn() -> bool) {

@@ -63,21 +63,19 @@ async fn default_encryption_admits_no_plaintext() {
 }
 
 #[tokio::test]
-async fn below_level_12_only_the_legacy_format_is_written() {
-    let cluster = StoreFixture::start_at_level_1().await;
-    cluster.client.cluster().raise(11).await.unwrap();
+async fn objects_and_parts_in_the_legacy_format_are_read() {
+    let cluster = StoreFixture::start().await;
     encrypt_by_default(&cluster.client).await;
     let user = stones(&cluster.create_user("walt", Role::Writer, "acme").await);
     let (o, data) = (object("o"), test_data(200_000));
-    assert!(matches!(user.put_object(&o, "").await, Err(Error::Invalid(_))));
-    assert!(matches!(user.put_object(&o, "").encrypt().await, Err(Error::Unavailable(_))));
 
     let master = cluster.client.access_keys().master_key(&secret().sealing_key()).await.unwrap();
-    let [legacy, new] = [KeyId::Legacy(KeyHolder::Cluster), KeyId::Account(1)]
-        .map(|id| WrappingKey::new(id, *master.reveal()));
-    let put = |key| stones(&cluster.client).put_object(&o, data.clone()).encrypt_with(key);
-    assert!(put(new).await.is_err());
-    put(legacy.clone()).await.unwrap();
+    let legacy = WrappingKey::new(KeyId::Legacy(KeyHolder::Cluster), *master.reveal());
+    stones(&cluster.client)
+        .put_object(&o, data.clone())
+        .encrypt_with(legacy.clone())
+        .await
+        .unwrap();
     let (bytes, mut protection) = stored(&user, "o").await;
     assert!(bytes.len() == data.len() && bytes != data);
     assert_reads(&user, "o", &data).await;
@@ -87,7 +85,6 @@ async fn below_level_12_only_the_legacy_format_is_written() {
     let upload =
         UploadFixture::with(&cluster.client, "parts", |create| create.protection(protection)).await;
     let first = upload.put(1, data.slice(..70_000)).encrypt_with(key.clone()).await.unwrap();
-    let cluster = cluster.upgrade().await;
     let second = upload.put(2, data.slice(70_000..)).encrypt_with(key).await.unwrap();
     upload.complete(&[first, second]).await.unwrap();
     assert_reads(&user, "parts", &data).await;

@@ -27,7 +27,7 @@ async fn packed_objects_keep_their_method_when_the_policy_changes() {
     assert_ne!(pack_of(&cluster, 1).await, old_pack);
     for (size, chunks) in [(1, 6), (3, 1)] {
         assert_eq!(files_of(&cluster, size).await.len(), chunks, "after compaction");
-        cluster.locate_as_release_0_1(&size.to_string()).await.unwrap();
+        cluster.locate_without_options(&size.to_string()).await.unwrap();
         assert_eq!(files_of(&cluster, size).await.len(), chunks, "after unpacking");
     }
     assert_readable(&cluster.client, &[1, 3]).await;
@@ -119,7 +119,7 @@ async fn full_cluster_compacts_packs_into_half_of_the_reserve() {
     operator.unlock_volume(VolumeId(1)).await.unwrap();
     operator.unlock_volume(VolumeId(2)).await.unwrap();
     assert!(wait_for_next_pack(&cluster, 3000, old_pack).await.unwrap().makes_room());
-    let rejected = cluster.locate_as_release_0_1("3000").await.unwrap_err();
+    let rejected = cluster.locate_without_options("3000").await.unwrap_err();
     assert_eq!(rejected.kind, ErrorKind::Exhausted, "other chunks cannot use the reserve");
     cluster.disk.set_free(1 << 30);
     wait_for("the deletion of the old pack", || !files.iter().any(|file| file.exists())).await;

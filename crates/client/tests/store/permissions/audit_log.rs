@@ -13,8 +13,7 @@ use serde_json::Value;
 async fn each_change_and_each_rejection_has_one_line() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let log = audit::AuditLog::open(file.path(), "node", false).unwrap();
-    let cluster =
-        StoreFixture::start_with(None, |config| config.audit = log.clone()).await.upgrade().await;
+    let cluster = StoreFixture::start_with(None, |config| config.audit = log.clone()).await;
     let mut seen = 0;
     let mut new_lines = |fields: &str| {
         log.flush();

@@ -177,14 +177,6 @@ async fn a_limit_of_a_key_is_enforced_or_ends_its_native_access() {
     cluster.stop().await;
 }
 
-#[tokio::test]
-async fn a_cluster_below_the_feature_level_says_so() {
-    let cluster = StoreFixture::start_at_level_1().await;
-    let error = builder(&cluster, "APPKEY", SECRET).connect().await.err().unwrap().to_string();
-    assert!(error.starts_with("the request needs feature level 14"), "{error}");
-    cluster.stop().await;
-}
-
 /// Relays each connection, and keeps the bytes of both directions.
 #[derive(Clone, Default)]
 struct Recorder(Arc<Mutex<Vec<u8>>>);

@@ -20,8 +20,7 @@ use serde_json::{Value, json};
 async fn replication_bypasses_no_policy_and_is_audited() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let log = audit::AuditLog::open(file.path(), "node", false).unwrap();
-    let cluster =
-        StoreFixture::start_with(None, |config| config.audit = log.clone()).await.upgrade().await;
+    let cluster = StoreFixture::start_with(None, |config| config.audit = log.clone()).await;
     let (acme, name, o) = (account("acme"), container("stones"), object("o"));
     let (client, mirror) = (&cluster.client, &"acme:mirror".parse().unwrap());
     stones(client).create_container().await.unwrap();

@@ -35,10 +35,10 @@ async fn unclaimed(cluster: &StoreFixture) -> Vec<Remains> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn level_11_backup_finds_every_object_after_two_conversions() {
-    let cluster = start_at_level_11(Duration::ZERO).await;
+async fn a_backup_finds_every_object_after_two_conversions() {
+    let cluster = start_with_grace(Duration::ZERO).await;
     put_mixed(&cluster).await;
-    let (backup, cluster) = (backup(&cluster).await, cluster.upgrade().await);
+    let backup = backup(&cluster).await;
     reach_goal(&cluster, 1, &MIXED).await;
     reach_goal(&cluster, 3, &MIXED).await;
     wait_for_deletions(&cluster, &MIXED).await;
@@ -55,7 +55,7 @@ async fn level_11_backup_finds_every_object_after_two_conversions() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn strongest_copy_wins_and_an_intact_tail_does_not_block_the_head() {
-    let cluster = start_at_level_11(Duration::from_secs(3600)).await.upgrade().await;
+    let cluster = start_with_grace(Duration::from_secs(3600)).await;
     let objects = [("intact", LARGE), ("headless", LARGE)];
     for (name, size) in objects {
         put(&stones(&cluster.client), name, size, "EC").await;
