@@ -57,7 +57,7 @@
 //! | List | [`list_objects`](Client::list_objects) | |
 //! | Copy | [`link_object`](Client::link_object) | |
 //! | Delete | [`remove_object`](Client::remove_object), [`remove_objects`](Client::remove_objects) | `delete_object`, `delete_objects` |
-//! | Change only if a condition holds | the option [`condition`](PutObject::condition), with a [`Condition`] | `precondition`, `Precondition` |
+//! | Change only if a condition holds | the option [`condition`](PutObject::condition), with a [`Condition`] | |
 //!
 //! The folder `examples` has three complete programs.
 #![forbid(unsafe_code)]

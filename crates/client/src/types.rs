@@ -15,11 +15,8 @@ pub use model::{
     AccountUsage, Assembly, AuthoredEntry, Authorship, BlobId, Body, BucketUsage, ChunkName,
     ContainerId, ContentId, DocumentKind, Documents, Encryption, ErrorCondition, Extent, Frozen,
     Grant, Grantee, Hash, KeyHolder, KmsKeyRef, MAX_CONDITIONS, MAX_DOCUMENT_BYTES, MAX_GRANTS,
-    MAX_PARTS, Metachunk, Method, Notes, PartsPage, Permission, Protection, Revision, Rules,
-    Sealed, Sizes, Subject, UploadsPage, VersionEdit, VersionId, WriteId, Writer, WriterKind,
+    MAX_PARTS, Metachunk, Method, Notes, PartsPage, Permission, Precondition, Protection, Revision,
+    Rules, Sealed, Sizes, Subject, UploadsPage, VersionEdit, VersionId, WriteId, Writer,
+    WriterKind,
 };
 pub use transport::{BoxIo, Connect, PublicKey, SecretError, TcpConnector};
-
-/// Prefer [`Condition`](crate::Condition), except where a call takes only this type, such as an append.
-///
-pub use model::Precondition;

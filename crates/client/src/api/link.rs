@@ -24,7 +24,7 @@ use crate::{
 };
 use model::{
     AccountName, ContainerName, ContentId, Description, ErrorKind, Lock, Notes, Object, ObjectName,
-    Precondition, Properties, Protection, Subject, Version, VersionId, Which,
+    Properties, Protection, Subject, Version, VersionId, Which,
 };
 use proto::v1::CommitMode;
 use serde::Serialize;
@@ -176,12 +176,6 @@ impl LinkObject {
     /// When the link expires, in seconds since 1970. The source's expiry is not inherited.
     pub fn delete_at(mut self, seconds: Option<u64>) -> Self {
         self.options.delete_at = seconds;
-        self
-    }
-
-    /// Sets a precondition on the destination object. Prefer [`Self::condition`].
-    pub fn precondition(mut self, precondition: Precondition) -> Self {
-        self.options.precondition = precondition;
         self
     }
 

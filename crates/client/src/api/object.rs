@@ -41,8 +41,8 @@ impl Client {
     /// object's hash is unknown afterwards, unless the object was empty. An existing object keeps its policy, whatever
     /// is requested. The append is atomic.
     ///
-    /// An append supports [`PutObject::precondition`]. The options `description`, `condition`, `lock` and `at_end` are
-    /// rejected with [`Error::Invalid`].
+    /// An append supports one [`Condition::Latest`](crate::Condition::Latest). Other conditions, and the options
+    /// `description`, `lock` and `at_end`, are rejected with [`Error::Invalid`].
     pub fn append_object(
         &self,
         account: &AccountName,

@@ -23,8 +23,8 @@ use crate::{
 };
 use cipher::WrappingKey;
 use model::{
-    ContentId, Description, Hash, Lock, ObjectName, PolicyName, Precondition, Properties,
-    Protection, Version, VersionId,
+    ContentId, Description, Hash, Lock, ObjectName, PolicyName, Properties, Protection, Version,
+    VersionId,
 };
 use proto::v1::CommitMode;
 use serde::Serialize;
@@ -230,13 +230,6 @@ impl PutObject {
     pub fn expect_length(mut self, bytes: u64) -> Self {
         // If the source has another length, reading it reveals the mismatch.
         self.source.size = Some(bytes);
-        self
-    }
-
-    /// Sets a precondition on the existing object, which is checked atomically with the commit. Prefer
-    /// [`Self::condition`], except for an append.
-    pub fn precondition(mut self, precondition: Precondition) -> Self {
-        self.upload.options.precondition = precondition;
         self
     }
 

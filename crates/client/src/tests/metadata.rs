@@ -5,7 +5,7 @@ mod small;
 
 use crate::{Client, Error};
 use futures::{FutureExt, future::BoxFuture};
-use model::{ClusterMap, ErrorKind, Policy, Precondition, Subject};
+use model::{ClusterMap, Condition, ErrorKind, Policy, Precondition, Subject};
 use parking_lot::Mutex;
 use proto::v1::{
     self,
@@ -548,7 +548,7 @@ async fn server_errors_map_to_error_variants() {
 async fn put(client: &Client, autocreate: bool) -> Result<crate::Stored, Error> {
     let (container, object) = ("stones".parse().unwrap(), "cairn".parse().unwrap());
     let put = client.put_object(&account(), &container, &object, "");
-    put.precondition(Precondition::Absent).autocreate(autocreate).await
+    put.condition(Condition::Latest(Precondition::Absent)).autocreate(autocreate).await
 }
 
 #[tokio::test]

@@ -39,7 +39,6 @@ pub(crate) struct CommitOptions {
     /// `;swift_bytes=9`.
     pub(crate) mime_type: Option<String>,
     pub(crate) delete_at: Option<u64>,
-    pub(crate) precondition: Precondition,
     pub(crate) conditions: Vec<Condition>,
     pub(crate) lock: Lock,
     pub(crate) protection: Option<Protection>,
@@ -60,25 +59,25 @@ impl CommitOptions {
     /// Whether a `Commit` request can carry all of these options.
     pub(crate) fn are_plain(&self) -> bool {
         self.description.is_none()
-            && self.conditions.is_empty()
+            && self.precondition().is_some()
             && self.lock.is_empty()
             && self.protection.as_ref().is_none_or(Protection::is_empty)
             && self.cause.is_none()
             && self.caller_attempt.is_none()
     }
 
-    /// The conditions, with the precondition among them.
-    pub(crate) fn all_conditions(&self) -> Vec<v1::Condition> {
-        let mut conditions = self.conditions.clone();
-        if self.precondition != Precondition::None {
-            conditions.push(Condition::Latest(self.precondition.clone()));
+    /// The conditions as the one precondition of a `Commit` request, if that can express them.
+    fn precondition(&self) -> Option<Precondition> {
+        match &self.conditions[..] {
+            [] => Some(Precondition::None),
+            [Condition::Latest(precondition)] => Some(precondition.clone()),
+            _ => None,
         }
-        conditions_to(conditions)
     }
 
     /// Rejects out-of-range values before any chunk is written.
     pub(crate) fn check(&self) -> Result<(), Error> {
-        let count = self.conditions.len() + usize::from(self.precondition != Precondition::None);
+        let count = self.conditions.len();
         if count > MAX_CONDITIONS {
             let message =
                 format!("a request can have at most {MAX_CONDITIONS} conditions, not {count}");
@@ -312,7 +311,7 @@ impl PendingCommit<'_> {
             delete_at: options.delete_at,
             mime_type: self.description.flat_media_type(),
             properties: properties_to(self.description.flat_properties()),
-            precondition: Some(options.precondition.clone().into()),
+            precondition: options.precondition().map(Into::into),
         }
     }
 
@@ -334,7 +333,7 @@ impl PendingCommit<'_> {
             mode: options.mode.into(),
             delete_at: options.delete_at,
             description: Some(self.description.clone().into()),
-            conditions: options.all_conditions(),
+            conditions: conditions_to(options.conditions.clone()),
             rules: rules_to(handle.rules),
             lock: lock_to(options.lock),
             protection: options.protection.clone().and_then(protection_to),

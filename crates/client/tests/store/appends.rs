@@ -2,7 +2,7 @@
 
 use crate::cluster::{StoreFixture, account, container, object, read, test_data, wait_for};
 use cairn_client::{
-    Error, Version, Versioning,
+    Condition, Error, Version, Versioning,
     types::{ContentId, Precondition},
 };
 
@@ -69,7 +69,8 @@ async fn append_handles_empty_data_and_empty_or_deleted_objects() {
     assert_eq!(second_empty_append.total, 4);
 
     let wrong = Precondition::Version(Version(10));
-    let rejected = client.append_object(&acme, &stones, &name, "x").precondition(wrong).await;
+    let rejected =
+        client.append_object(&acme, &stones, &name, "x").condition(Condition::Latest(wrong)).await;
     assert!(matches!(rejected, Err(Error::Precondition(_))), "{rejected:?}");
     assert_eq!(read(client, &acme, &stones, &name).await.unwrap(), "some");
 

@@ -1,7 +1,7 @@
 //! Deleting objects, purging old versions, and emptying (flushing) containers.
 
 use crate::cluster::{StoreFixture, account, container, object, read, test_data, wait_for};
-use cairn_client::{Error, Versioning, types::Precondition};
+use cairn_client::{Condition, Error, Versioning, types::Precondition};
 use std::time::Duration;
 
 #[tokio::test]
@@ -109,7 +109,7 @@ async fn the_cluster_secret_discards_no_version_that_belongs_into_a_swift_archiv
         put(3).await.unwrap_err(),
         put(3).keep_latest().await.unwrap_err(),
         put(300_000).await.unwrap_err(),
-        put(3).precondition(unchanged.clone()).await.unwrap_err(),
+        put(3).condition(Condition::Latest(unchanged.clone())).await.unwrap_err(),
         delete().await.unwrap_err(),
         delete().precondition(unchanged).await.unwrap_err(),
         client.truncate_object(&acme, &stones, &name, 1).await.unwrap_err(),

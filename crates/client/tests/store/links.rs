@@ -2,7 +2,7 @@
 
 use crate::cluster::{StoreFixture, account, container, object, read, test_data, wait_for};
 use cairn_client::{
-    Error, Properties, Version, Versioning,
+    Condition, Error, Properties, Version, Versioning,
     types::{ContentId, Precondition},
 };
 
@@ -74,7 +74,7 @@ async fn link_and_source_are_independent() {
     assert_eq!(info.properties, replaced);
     let duplicate = link_again().content(id).await;
     assert!(matches!(duplicate, Err(Error::Conflict(_))), "{duplicate:?}");
-    let rejected = link_again().precondition(Precondition::Absent).await;
+    let rejected = link_again().condition(Condition::Latest(Precondition::Absent)).await;
     assert!(matches!(rejected, Err(Error::Precondition(_))), "{rejected:?}");
 
     client.append_object(&acme, &stones, &link, "more").await.unwrap();

@@ -61,7 +61,7 @@ async fn a_condition_that_does_not_hold_changes_nothing() {
     let false_condition = || Condition::Size(4);
     for error in [
         put().condition(false_condition()).await.unwrap_err(),
-        put().precondition(Precondition::Absent).await.unwrap_err(),
+        put().condition(Condition::Latest(Precondition::Absent)).await.unwrap_err(),
         link(&o).condition(false_condition()).await.unwrap_err(),
         stones.remove_object(&o).condition(false_condition()).await.unwrap_err(),
         stones

@@ -77,8 +77,7 @@ impl From<Option<Version>> for Lookup {
 /// Maximum number of conditions per request.
 pub const MAX_CONDITIONS: usize = 16;
 
-/// A condition on an object's latest version, as release 0.1 had it. It is checked when a command is applied. See also
-/// [`Condition`].
+/// A condition on an object's latest version, for [`Condition::Latest`] and for the calls that take no other.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Precondition {
     /// No condition.

@@ -78,7 +78,7 @@ async fn put(
     let put = if lock.is_empty() { put } else { put.lock(lock) };
     let put = match (if_absent, protocol) {
         (false, _) => put,
-        (true, Protocol::LegacyClient) => put.precondition(Precondition::Absent),
+        (true, Protocol::LegacyClient) => put.condition(Condition::Latest(Precondition::Absent)),
         (true, _) => put.condition(Condition::Absent),
     };
     let stored = put.autocreate(false).await?;

@@ -13,7 +13,7 @@ use crate::{
 use model::{AccountName, Checksum, ContainerName, ObjectName, Part, UploadId};
 use multimd5::Md5;
 use proto::{
-    convert::rules_to,
+    convert::{conditions_to, rules_to},
     v1::{self, CommitMode, uploads_client::UploadsClient},
 };
 
@@ -118,7 +118,7 @@ impl UploadCompletion {
                 parts: self.parts.clone(),
                 etag: self.etag.clone(),
                 checksum: self.checksum.clone().map(Into::into),
-                conditions: options.all_conditions(),
+                conditions: conditions_to(options.conditions.clone()),
                 rules: rules_to(upload.handle.rules),
                 content: options.content.map(|content| content.0.to_vec()),
                 mode: options.mode.into(),

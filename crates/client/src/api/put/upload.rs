@@ -125,9 +125,9 @@ impl PutSettings {
             self.options.are_plain() && !at_end && self.handle.rules != Some(Rules::Swift);
         if self.options.mode == CommitMode::Append && !is_plain {
             return Err(Error::invalid(
-                "an append does not support a description, conditions, a lock, protection, a \
-                 cause, `at_end`, `repeatable` or Swift's rules: use a precondition, and \
-                 describe or lock the object afterwards",
+                "an append does not support a description, conditions but one `Condition::Latest`, \
+                 a lock, protection, a cause, `at_end`, `repeatable` or Swift's rules: describe or \
+                 lock the object afterwards",
             ));
         }
         self.options.check()

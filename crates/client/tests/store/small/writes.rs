@@ -65,7 +65,10 @@ async fn upload_options_apply_to_inline_objects() {
     let stored = put().at_end(|_| Ok(Ending { md5: Some([1; 16]), ..Ending::default() }));
     assert_eq!(stored.await.unwrap().policy.as_str(), "COPIES");
     assert_eq!(stones.show_object(&o).await.unwrap().entry.md5, Some([1; 16]));
-    assert!(matches!(put().precondition(Precondition::Absent).await, Err(Error::Precondition(_))));
+    assert!(matches!(
+        put().condition(Condition::Latest(Precondition::Absent)).await,
+        Err(Error::Precondition(_))
+    ));
     put().keep_latest().await.unwrap();
     assert!(matches!(stones.put_object(&object("p"), "bytes").await, Err(Error::Exhausted(_))));
     assert_eq!((revisions(&stones).await.len(), cluster.chunk_file_count()), (2, 0));

@@ -7,7 +7,7 @@ use crate::{
     output::{printable, words},
 };
 use client::requests::Linked;
-use model::{Precondition, Version};
+use model::{Condition, Precondition, Version};
 use serde::Serialize;
 use tokio::time::Instant;
 
@@ -72,7 +72,7 @@ pub async fn run(context: &ObjectContext, args: LinkArgs) -> anyhow::Result<()> 
             link = link.lock(lock);
         }
         if args.if_absent {
-            link = link.precondition(Precondition::Absent);
+            link = link.condition(Condition::Latest(Precondition::Absent));
         }
         if let Some(deadline) = args.deadline {
             link = link.deadline(Instant::now() + deadline.0);

@@ -13,7 +13,7 @@ use crate::{
 };
 use client::{Stored, types::Timings};
 use gateway::media_type;
-use model::{ObjectName, PolicyName, Precondition};
+use model::{Condition, ObjectName, PolicyName, Precondition};
 use serde::Serialize;
 use std::path::Path;
 use tokio::time::Instant;
@@ -88,7 +88,7 @@ pub async fn run(context: &ObjectContext, args: PutArgs) -> anyhow::Result<()> {
         put = put.lock(lock);
     }
     if args.if_absent {
-        put = put.precondition(Precondition::Absent);
+        put = put.condition(Condition::Latest(Precondition::Absent));
     }
     if let Some(deadline) = args.deadline {
         put = put.deadline(Instant::now() + deadline.0);
