@@ -58,7 +58,7 @@ jobs:
           init-shell: none
       - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
         with:
-          node-version: 20
+          node-version: 26
       - run: rustup component add clippy rustfmt
       - name: Pull the image with Rust, which the suite does not do itself
         if: inputs.suite == 'image'

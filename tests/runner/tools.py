@@ -6,6 +6,7 @@ A program of the system is looked for on the PATH. Only if it is missing does it
 import glob
 import os
 import shutil
+import subprocess
 import sys
 import tempfile
 from collections.abc import Callable, Iterable
@@ -128,16 +129,26 @@ def swift_sources() -> Environment:
     return {"CAIRN_TEST_SWIFT_SOURCE": str(directory / "swift"), "PYTHONPATH": str(directory / "converted")}
 
 
+def has_recent_node() -> bool:
+    if not (find_program("node") and find_program("npm")):
+        return False
+    version = subprocess.check_output(["node", "--print", "process.versions.node"], text=True)
+    return int(version.partition(".")[0]) >= 26
+
+
 def javascript() -> Environment:
+    """Debian's Node.js is too old, so a missing one comes from conda-forge."""
+    node = {} if has_recent_node() else {"PATH": str(conda("node", "nodejs=26.10.0") / "bin")}
     files = [TESTS / "clients/javascript" / name for name in ("package.json", "package-lock.json")]
 
     def install(directory: Path) -> None:
         directory.mkdir()
         for file in files:
             shutil.copy(file, directory)
-        run("npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel", "error", directory=directory)
+        run("npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel", "error", directory=directory,
+            environment={"PATH": os.pathsep.join([*node.values(), os.environ["PATH"]])})
 
-    return {"NODE_PATH": str(cached("javascript", list(files), install) / "node_modules")}
+    return node | {"NODE_PATH": str(cached("javascript", list(files), install) / "node_modules")}
 
 
 def prometheus() -> Environment:
@@ -219,7 +230,7 @@ TOOLS = {
     "dpkg": programs("dpkg-deb", "dpkg"),
     "faketime": Tool("libfaketime", faketime_library, lambda: {"CAIRN_TEST_FAKETIME": str(faketime_library())}),
     "fonts": Tool("fonts-dejavu-core", lambda: glob.glob("/usr/share/fonts/**/DejaVuSans.ttf", recursive=True)),
-    "javascript": programs("node npm", "nodejs npm", javascript),
+    "javascript": Tool(prepare=javascript),
     "nft": programs("nft", "nftables"),
     "podman": Tool("podman runc netavark aardvark-dns iptables ca-certificates",
                    lambda: find_program("podman") and netavark(), root),
