@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Does the Python library still offer all that a release offered, and has no metric lost its name?
 
-    tests/run --long api [RELEASE]     compares this tree with a commit; by default with the last release
+    tests/run --long api [RELEASE]     compares this tree with a commit; by default with the previous release
 """
 
 import ast
@@ -14,8 +14,7 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-TREE = Path(__file__).resolve().parents[2]
-LAST_RELEASE = "004e2329"
+from support.build import PREVIOUS_RELEASE, TREE
 
 
 def python_api(tree: Path) -> set[str]:
@@ -69,7 +68,7 @@ def promises(tree: Path) -> set[str]:
 def main() -> None:
     if len(sys.argv) > 2 or sys.argv[1:] in (["-h"], ["--help"]):
         sys.exit(__doc__)
-    release = sys.argv[1] if sys.argv[1:] else LAST_RELEASE
+    release = sys.argv[1] if sys.argv[1:] else PREVIOUS_RELEASE
     with tempfile.TemporaryDirectory() as name:
         scratch = Path(name)
         with tarfile.open(fileobj=io.BytesIO(subprocess.check_output(["git", "archive", release], cwd=TREE))) as files:

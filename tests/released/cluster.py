@@ -8,15 +8,18 @@ from pathlib import Path
 import hashes
 from load import ACCOUNT, NativeWriter, SwiftWriter
 
+from support.build import PREVIOUS_LEVEL
 from support.cluster import Cluster
 from support.daemon import Daemon, free_addresses
 from support.http import Http
 from support.server import Store
 from support.waiting import expect, wait_until
-from support.writers import Writer
+from support.writers import Writer, under_load
 
 USER, KEY = f"{ACCOUNT}:admin", "the key of the load"
-ROOT = f"/v1/AUTH_{ACCOUNT}"
+
+# A check of the chunk servers and gateways takes seven seconds.
+UPGRADE_BRIEFLY = "cluster upgrade --timeout 10s"
 
 
 class MixedCluster(Cluster):
@@ -50,6 +53,10 @@ class MixedCluster(Cluster):
         self.replaced.append(daemon)
         daemon.ready()
         self.new.wait_until_healthy()
+
+    def level(self) -> int | None:
+        levels = self.old.cli("cluster", "status")["levels"]
+        return int(levels["current"]) if levels else None
 
     def compare_hashes(self, when: str) -> None:
         hashes.compare(self.new, [meta.name for meta in self.metas])
@@ -103,3 +110,33 @@ class MixedCluster(Cluster):
         self.new.cli("volume", "drain", "1", "--wait", "100s")
         self.new.cli("volume", "remove", "1")
         print("a volume was drained while the chunk servers were replaced", flush=True)
+
+
+def upgrade(old: str, new: str, scratch: str) -> None:
+    """every daemon of a cluster is replaced under load"""
+    with contextlib.ExitStack() as stack:
+        # Hashes are read from snapshots. After small contents the state is compacted, and snapshots become rare.
+        cluster = MixedCluster(old, new, scratch, stack, "--small-bytes=0")
+        wait_until("the old release has raised its cluster", lambda: cluster.level() == PREVIOUS_LEVEL, pause=0.5)
+        writers = cluster.writers([cluster.old.swift, cluster.new.swift])
+        for count, meta in enumerate(cluster.metas, 1):
+            cluster.expect_refusal("cluster upgrade --timeout 5s", "older release")
+            with under_load(writers):
+                cluster.replace(meta)
+            cluster.compare_hashes(f"{count} of 3 metadata nodes replaced")
+        with under_load(writers):
+            cluster.replace(cluster.gateways[1])
+            cluster.replace(cluster.chunks[0])
+        expect(cluster.level() == PREVIOUS_LEVEL, "the cluster raised its level by itself")
+        with under_load(writers):
+            cluster.begin_slow_drain()
+            for chunk in cluster.chunks[1:]:
+                cluster.expect_refusal(UPGRADE_BRIEFLY, "older release")
+                cluster.replace(chunk)
+            cluster.finish_drain()
+        cluster.expect_refusal(UPGRADE_BRIEFLY, "waiting: a chunk server or gateway at 127.0.0.1 runs an older release")
+        expect(cluster.level() == PREVIOUS_LEVEL, "a refused upgrade has raised the level")
+        with under_load(writers):
+            levels = cluster.upgrade()
+            expect(levels["from"] == PREVIOUS_LEVEL < levels["to"], f"the upgrade went {levels}")
+        cluster.verify(writers)

@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """Does this release open a killed cluster of an earlier one, and restore its backup? Needs boto3.
 
-    tests/released/cluster_store.py check BINARY ARCHIVE     opens a copy with BINARY, upgrades it, compares and writes
+    tests/released/cluster_store.py check BINARY ARCHIVE     opens a copy with BINARY, compares, upgrades and writes
+    tests/released/cluster_store.py roll BINARY ARCHIVE OLD  opens an archive below the floor with OLD, the previous
+                                                             release. BINARY must refuse it until OLD has upgraded it
     tests/released/cluster_store.py restore BINARY ARCHIVE   replaces the metadata nodes with one that is restored from
                                                              the backup, compares and writes
     tests/released/cluster_store.py make BINARY ARCHIVE      fills a new cluster, backs it up, kills it, and packs it
@@ -26,9 +28,10 @@ import store
 from isolated import killed_afterwards, main, pack_servers
 from store import Answers, content, expect_answers, expect_highest_level, unpack
 
+from support.build import PREVIOUS_LEVEL
 from support.daemon import ANY_PORT, Daemon
 from support.http import Http
-from support.server import Server
+from support.server import Server, Store
 from support.waiting import expect, wait_until
 
 NODES = [f"127.0.0.1:{port}" for port in range(7801, 7804)]
@@ -42,6 +45,7 @@ class Daemons(Server):
     def __init__(self, binary: str, directory: str, stack: contextlib.ExitStack) -> None:
         self.binary, self.directory, self.stack = binary, directory, stack
         self.credentials = f"{directory}/root.toml"
+        self.daemons: list[Daemon] = []
         self.nodes: list[Daemon] = []
 
     def start(self, role: str, name: str, address: str, *options: str) -> Daemon:
@@ -49,7 +53,9 @@ class Daemons(Server):
         data = [] if role == "gateway" else ["--data", path]
         meta = [] if role == "meta" else ["--meta", ",".join(NODES)]
         arguments = (role, "--listen", address, "--secret", f"{self.directory}/secret", *data, *meta, *options)
-        return self.stack.enter_context(killed_afterwards(Daemon(self.binary, path, *arguments)))
+        daemon = self.stack.enter_context(killed_afterwards(Daemon(self.binary, path, *arguments)))
+        self.daemons.append(daemon)
+        return daemon
 
     def start_nodes(self, *options: str) -> None:
         founding = ("--peers", ",".join(NODES), f"--partitions={PARTITIONS}")
@@ -67,9 +73,12 @@ class Daemons(Server):
         self.swift = Http(self.daemon.ready()["swift"])
 
     def level(self) -> int:
-        """The first release reports no level, and the others report its level as 0."""
-        levels = self.cli("cluster", "status").get("levels")
-        return max(levels["current"], 1) if levels else 1
+        levels = wait_until("all nodes report their level", lambda: self.cli("cluster", "status")["levels"], 0.5)
+        return int(levels["current"])
+
+    def is_upgraded(self) -> bool:
+        levels = self.cli("cluster", "status")["levels"]
+        return bool(levels and levels["current"] == levels["known"])
 
 
 @contextlib.contextmanager
@@ -92,7 +101,7 @@ def has_s3(level: int) -> bool:
     return level > 1
 
 
-def fill(cluster: Daemons, level: int) -> None:
+def fill(cluster: Daemons) -> None:
     cluster.cli("account", "create", "alpha", "beta", "gone")
     for user, role in (("alpha:admin", "admin"), ("reseller", "reseller"), ("beta:admin", "admin")):
         cluster.cli("user", "create", user, "--role", role, "--key", f"key of {user}")
@@ -102,12 +111,10 @@ def fill(cluster: Daemons, level: int) -> None:
     cluster.swift.ok("PUT", "/v1/AUTH_alpha/granted", token | {"X-Container-Read": "gone:admin,beta:admin"})
     cluster.cli("account", "delete", "gone")
     change(cluster, "early")
-    if has_s3(level):
-        s3_store.fill(cluster, (2000,))
-        # One archive is enough for the long scan, and the others stay small.
-        deleted_accounts.fill(cluster, deleted_accounts.MANY_OBJECTS if level == 12 else 0)
-        locate = ("object", "locate", "plain", "small/1", "--account", "acme")
-        wait_until("a small object is packed", lambda: cluster.cli(*locate)["chunks"], pause=0.5)
+    s3_store.fill(cluster, (2000,))
+    deleted_accounts.fill(cluster)
+    locate = ("object", "locate", "plain", "small/1", "--account", "acme")
+    wait_until("a small object is packed", lambda: cluster.cli(*locate)["chunks"], pause=0.5)
 
 
 def change(cluster: Daemons, turn: str) -> None:
@@ -149,23 +156,21 @@ def make(binary: str, archive: str) -> None:
         with daemons(binary, directory) as cluster:
             secret = f"{directory}/secret"
             cluster.cli("secret", "new", secret)
-            is_first_release = b"--pack-after" not in cluster.run("meta", "--help").stdout
-            cluster.start_nodes("--snapshot-log=1", *([] if is_first_release else ["--pack-after=1s"]))
+            cluster.start_nodes("--snapshot-log=1", "--pack-after=1s")
             cluster.cli("user", "create", "root", "--role", "operator", "--secret-file", secret,
                         "--meta", ",".join(NODES), "--out", cluster.credentials)
-            wait_until("the new cluster has raised its level", lambda: is_first_release or cluster.level() > 1, 0.5)
+            wait_until("the new cluster is at its highest level", cluster.is_upgraded, 0.5)
             level = cluster.level()
             cluster.start_chunk_servers()
             cluster.start_gateway()
             cluster.wait_until_healthy()
-            fill(cluster, level)
+            fill(cluster)
             wait_until("each node has snapshots", lambda: has_snapshots(cluster), pause=0.5)
         with started(binary, directory) as cluster:
             change(cluster, "logged")
             cluster.nodes[2].kill()
             change(cluster, "missed")
-            if has_s3(level):
-                cluster.cli("backup", f"{directory}/backup")
+            cluster.cli("backup", f"{directory}/backup")
         with started(binary, shutil.copytree(directory, f"{scratch}/copy")) as cluster:
             cluster.start_gateway()
             store.settled(cluster)
@@ -180,8 +185,6 @@ def expect_contents(before: Answers, cluster: Daemons, when: str) -> None:
 def upgrade(cluster: Daemons) -> None:
     cluster.cli("cluster", "upgrade")
     expect_highest_level(cluster)
-    # A gateway does not serve a cluster of the first release.
-    cluster.start_gateway()
 
 
 def check(binary: str, archive: str) -> None:
@@ -190,13 +193,47 @@ def check(binary: str, archive: str) -> None:
         # This node must rebuild its state from the release's snapshots and log.
         shutil.rmtree(f"{scratch}/store/meta1/state")
         with started(binary, f"{scratch}/store") as cluster:
-            expect(cluster.level() == before["level"], "the cluster has raised its level by itself")
+            expect(cluster.level() == PREVIOUS_LEVEL, "the cluster is not at the level of the previous release")
+            cluster.start_gateway()
+            expect_contents(before, cluster, "opened")
             upgrade(cluster)
-            expect_contents(before, cluster, "upgraded")
             cluster.nodes[0].kill()
-            expect_contents(before, cluster, "on the node that was rebuilt and the one that was behind")
+            expect_contents(before, cluster, "upgraded, on the node that was rebuilt and the one that was behind")
             expect_to_work(cluster, before["level"])
     print(f"all {len(before['contents'])} answers as before, twice")
+
+
+def roll(binary: str, archive: str, old: str) -> None:
+    with tempfile.TemporaryDirectory() as scratch:
+        before = unpack(archive, scratch)
+        with started(old, f"{scratch}/store") as cluster:
+            node = cluster.nodes[2]
+            node.replace(binary)
+            wait_until("the new node exits", lambda: node.process.poll() is not None)
+            expect_advice(node.process.returncode, node.log())
+            node.start(old)
+            node.ready()
+            cluster.wait_until_healthy()
+            refused = Store(binary, cluster.credentials, Http("")).run("cluster", "upgrade", "--timeout", "10s")
+            expect_advice(refused.returncode, refused.stderr.decode())
+            expect(cluster.level() == before["level"] < PREVIOUS_LEVEL, "a refusal has changed the level")
+
+            cluster.cli("cluster", "upgrade")
+            for daemon in cluster.daemons:
+                daemon.replace(binary)
+                daemon.ready()
+                cluster.wait_until_healthy()
+            cluster.binary = binary
+            upgrade(cluster)
+            cluster.start_gateway()
+            expect_contents(before, cluster, "rolled")
+            expect_to_work(cluster, before["level"])
+    print(f"refused with advice, and then all {len(before['contents'])} answers as before")
+
+
+def expect_advice(code: int, said: str) -> None:
+    has_advice = all(words in said for words in ("feature level", "0.5", "cairn cluster upgrade"))
+    expect(code and has_advice, f"no refusal with advice, and the exit code {code}: {said}")
 
 
 def restore(binary: str, archive: str) -> None:
@@ -210,6 +247,7 @@ def restore(binary: str, archive: str) -> None:
             cluster.cli("recovery", "show", "--wait", "2m")
             cluster.cli("recovery", "finish")
             upgrade(cluster)
+            cluster.start_gateway()
             # The garbage collection must leave the restored objects their chunks.
             cluster.cli("worker", "run", "comparison", "--wait", "2m")
             expect_contents(before, cluster, "restored")
@@ -218,4 +256,4 @@ def restore(binary: str, archive: str) -> None:
 
 
 if __name__ == "__main__":
-    main(__doc__, make=make, check=check, restore=restore)
+    main(__doc__, make=make, check=check, roll=roll, restore=restore)

@@ -9,8 +9,6 @@ from support.waiting import expect, wait_until
 DELETED = ["bypolicy", "bybucket", "byobject", "bycondition"]
 # Never had a user. An upgrade to the feature level 13 cannot tell it from a deleted account.
 EMPTIED = "emptied"
-# More than the upgrade reads at once.
-MANY_OBJECTS = 1100
 
 
 def create_admin(server: Server, account: str) -> str:
@@ -22,7 +20,7 @@ def create_admin(server: Server, account: str) -> str:
     return user
 
 
-def fill(server: Server, objects_before_grant: int) -> None:
+def fill(server: Server) -> None:
     s3 = client(server, create_admin(server, "grantor"))
     for account in [*DELETED, EMPTIED]:
         server.cli("account", "create", account)
@@ -36,8 +34,6 @@ def fill(server: Server, objects_before_grant: int) -> None:
     condition = {"StringEquals": {"aws:PrincipalAccount": "bycondition"}}
     listing = policy(Action="s3:ListBucket", Principal="*", Resource="arn:aws:s3:::tested", Condition=condition)
     s3.put_bucket_policy(Bucket="tested", Policy=listing)
-    for number in range(objects_before_grant):
-        s3.put_object(Bucket="shared", Key=str(number))
     s3.put_object(Bucket="shared", Key="last", GrantRead="id=byobject")
     for account in DELETED:
         server.cli("account", "delete", account)
@@ -52,7 +48,10 @@ def may_read(server: Server, account: str) -> bool:
 
 
 def check(server: Server, old_level: int) -> None:
-    """`old_level` is the feature level at which the store was filled."""
+    """`old_level` is the feature level at which the store was filled.
+
+    In the archive of 0.3, more objects precede the one with the grant than a conversion reads at once.
+    """
     listed = {row["name"] for row in server.cli("account", "list")}
     expect("stays" in listed and listed.isdisjoint(DELETED), f"the accounts are {listed}")
     suspended = [*DELETED, EMPTIED] if old_level < 13 else DELETED

@@ -1,6 +1,6 @@
 """Compares the state hashes of replicas.
 
-The first release tells them to no caller, so they are read from snapshot files (`crates/meta/src/raft/snapshot/`).
+They are read from snapshot files (`crates/meta/src/consensus/raft/snapshot/`).
 With `--snapshot-log 1` a node takes a snapshot of every changed partition each ten seconds, as long as the
 partition's state store has no tables on disk.
 """

@@ -1,4 +1,4 @@
-"""The load during an upgrade: every kind of change that the first release knows."""
+"""The load during an upgrade: changes through Swift and the command line."""
 
 import random
 from abc import abstractmethod

@@ -161,8 +161,8 @@ def convert(server: Server, disks: int, accounts: tuple[str, ...], include: tupl
     wait_until("the old chunks are deleted", lambda: not remaining(), pause=0.5)
 
 
-def restore(old: str, new: str, scratch: str) -> None:
-    """a backup of the release is restored after two conversions, whose old chunks are gone"""
+def restore(binary: str, scratch: str) -> None:
+    """A backup of release 0.2 is restored after two conversions, whose old chunks are gone."""
     for name, look, accounts, include, goals in (
         ("ba7f173", store.look, ("alpha", "beta"), POLICIES, (1, 2)),
         # This store has locked versions, which a weaker goal would skip.
@@ -170,9 +170,10 @@ def restore(old: str, new: str, scratch: str) -> None:
     ):
         before = store.unpack(str(Path(__file__).with_name(f"{name}.tar.xz")), f"{scratch}/{name}")
         data, backup = f"{scratch}/{name}/store", f"{scratch}/{name}/backup"
-        released = Store(old, f"{data}/credentials.toml", Http(""))
-        released.cli("backup", "--offline", f"{data}/meta", "--out", backup)
-        with Server(new, data, *SHORT_GRACES) as server:
+        # An offline backup keeps the store's feature level.
+        stopped = Store(binary, f"{data}/credentials.toml", Http(""))
+        stopped.cli("backup", "--offline", f"{data}/meta", "--out", backup)
+        with Server(binary, data, *SHORT_GRACES) as server:
             for disks in goals:
                 convert(server, disks, accounts, include)
             compare(before, look(server), f"{name}, converted twice")
@@ -180,7 +181,7 @@ def restore(old: str, new: str, scratch: str) -> None:
         shutil.rmtree(f"{data}/meta")
         [address] = free_addresses(1)
         server.cli("restore", backup, "--data", f"{data}/meta", "--address", address)
-        with Machine(new, data, server.credentials, "--listen", address) as restored:
+        with Machine(binary, data, server.credentials, "--listen", address) as restored:
             restored.wait()
             restored.cli("recovery", "show", *WAIT)
             restored.cli("recovery", "finish")
@@ -195,9 +196,6 @@ def old_clients(old: str, new: str, scratch: str) -> None:
         writers = cluster.writers([cluster.old.swift])
         content, at = os.urandom(3_000_000), ("-a", ACCOUNT)
         cluster.old.cli("object", "put", "links", "source", "-", *at, data=content)
-        for meta in cluster.metas:
-            cluster.replace(meta)
-        cluster.expect_refusal("redundancy set --disk-failures 1 --force", "cluster upgrade")
         cluster.upgrade()
         for link, hosts, disks in (("first", 0, 1), ("second", 1, 0)):
             with under_load(writers):
@@ -218,8 +216,7 @@ if __name__ == "__main__":
         if sys.argv[1] == "growth":
             growth(program, work)
         else:
-            # An offline backup keeps the store's feature level. In rolling.py the release writes the backup.
-            restore(program, program, work)
+            restore(program, work)
     except Failed as failure:
         sys.exit(f"{failure}\nLogs and data are in {work}")
     shutil.rmtree(work)

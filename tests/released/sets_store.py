@@ -21,6 +21,7 @@ from isolated import killed_afterwards, main, pack_servers
 from s3_store import ask, client, key_pair
 from store import Answers, content, expect_answers, expect_highest_level, unpack
 
+from support.build import PREVIOUS_LEVEL
 from support.daemon import ANY_PORT, Daemon
 from support.http import Http
 from support.server import Server, StartedServer, Store
@@ -107,10 +108,10 @@ def expect_written(server: Server, *turns: str) -> None:
             expect(body == content(turn, 200_000), f"{bucket}/{turn} has other bytes")
 
 
-def upgrade(server: Server, level: int) -> None:
+def upgrade(server: Server) -> None:
     server.wait_until_healthy()
     levels = server.cli("cluster", "upgrade")
-    expect(levels["from"] == level < levels["to"], f"the upgrade from level {level} went {levels}")
+    expect(levels["from"] == PREVIOUS_LEVEL < levels["to"], f"the upgrade went {levels}")
     expect_highest_level(server)
 
 
@@ -129,7 +130,6 @@ def make(binary: str, archive: str) -> None:
             answers = {
                 "contents": look(server),
                 "held": held(server),
-                "level": server.cli("cluster", "status")["levels"]["current"],
                 "fields": fields.promises(fields.of_commands(server, REPORTS)),
             }
         pack_servers(archive, directory, answers)
@@ -144,7 +144,7 @@ def check(binary: str, archive: str) -> None:
             expect(held(server) == before["held"], "the partitions are in other sets")
             fields.expect_fields(before["fields"], fields.of_commands(server, REPORTS))
             write(server, "opened")
-            upgrade(server, before["level"])
+            upgrade(server)
             write(server, "upgraded")
             move(server, first, 1)
         with cluster(binary, f"{scratch}/store") as (server, _):
@@ -172,7 +172,7 @@ def roll(binary: str, archive: str, old: str) -> None:
                     move(server, second, 0)
                     expect_answers(before["contents"], look(server), "set 0 replaced")
             server.binary = binary
-            upgrade(server, before["level"])
+            upgrade(server)
             expect_answers(before["contents"], look(server), "upgraded")
             expect_written(server, *"123456")
 

@@ -1,58 +1,44 @@
-"""The upgrade of the released store, which a single server wrote, and the way back."""
+"""The upgrade of the stores that a single server wrote, and the way back."""
 
-import contextlib
-import functools
 import hashlib
 import json
 import re
 import subprocess
-import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
-from store import FAR, Answers, compare, expect_highest_level, look, unpack
+from store import FAR, compare, expect_highest_level, unpack
 
-from support.daemon import ANY_PORT, Daemon
+from support.build import PREVIOUS_LEVEL, PREVIOUS_RELEASE
+from support.daemon import Daemon
 from support.http import Http
 from support.server import Server, Store, start_server
 from support.waiting import Failed, expect, wait_until
 
-ARCHIVE = str(Path(__file__).with_name("9e4b56e.tar.xz"))
+ARCHIVE = str(Path(__file__).with_name(f"{PREVIOUS_RELEASE}.tar.xz"))
+FIRST_ARCHIVE = str(Path(__file__).with_name("9e4b56e.tar.xz"))
+
+# Whether a server that upgrades the store in a directory has come to a step.
+Moments = dict[str, Callable[[Path, Daemon], bool]]
 
 
-@functools.cache
-def own_answers(old: str) -> Answers:
-    """The old release's answers from the untouched store. Those in the archive include later corrections."""
-    with tempfile.TemporaryDirectory() as scratch:
-        questions = unpack(ARCHIVE, scratch).keys()
-        with Server(old, f"{scratch}/store") as store:
-            answers = look(store)
-    expect(answers.keys() == questions, "the old release does not find the contents of its store")
-    return answers
+def noted_level(data: Path) -> int:
+    return int(json.loads((data / "meta/node.json").read_text()).get("level", 1))
 
 
-def unraised(old: str, new: str, scratch: str) -> None:
-    """new daemons answer as before from the released store while it is not raised"""
-    answers, data = unpack(ARCHIVE, scratch), f"{scratch}/store"
-    with contextlib.ExitStack() as stack:
-
-        def start(binary: str, role: str, *options: str) -> dict[str, str]:
-            common = ["--listen", ANY_PORT, "--secret", f"{data}/secret"]
-            return stack.enter_context(Daemon(binary, f"{scratch}/{role}", role, *common, *options)).ready()
-
-        # `cairn server` would raise the store, and a new gateway would wait for that.
-        meta = start(new, "meta", "--data", f"{data}/meta")["address"]
-        start(new, "chunk", "--meta", meta, "--data", data, *(f"--volume={v}" for v in Path(data).glob("volumes/*")))
-        swift = start(old, "gateway", "--meta", meta, "--admin-listen", ANY_PORT, "--cdn-listen", "none")["swift"]
-        credentials = Path(data, "credentials.toml")
-        credentials.write_text(re.sub(r"127\.0\.0\.1:\d+", meta, credentials.read_text()))
-        store = Store(new, str(credentials), Http(swift))
-        store.wait_until_healthy()
-        compare(own_answers(old), Store(old, store.credentials, store.swift), "not raised, old clients")
-        native = {question: answer for question, answer in answers.items() if not question.startswith("GET ")}
-        compare(native, store, "not raised, new command line")
-        change_pointers(store)
-        expect(store.cli("cluster", "status")["levels"]["current"] == 0, "the store was raised")
+COPYING: Moments = {
+    "the copy is begun": lambda data, _: any(data.glob("meta-before-*")),
+    "the copy is whole": lambda data, _: any(data.glob("meta-before-*[0-9]")),
+}
+CONVERTING: Moments = {
+    "the conversion is noted": lambda data, _: noted_level(data) > 1,
+    "the store is converted": lambda _, server: "converted the metadata" in server.log(),
+}
+RAISING: Moments = {
+    "the level is noted": lambda data, _: noted_level(data) > PREVIOUS_LEVEL,
+    "a partition is raised": lambda _, server: "a partition was raised" in server.log(),
+    "the store is raised": lambda _, server: "raised to a new level" in server.log(),
+}
 
 
 def back(old: str, new: str, scratch: str) -> None:
@@ -64,25 +50,27 @@ def back(old: str, new: str, scratch: str) -> None:
         compare(answers, store, "raised")
         write(store)
     expect_refusal(old, data)
-    go_back(store.daemon)
+    go_back(store.daemon, old, data)
     with Server(old, data) as store:
-        compare(own_answers(old), store, "put back")
+        compare(answers, store, "put back")
     with Server(new, data) as store:
         compare(answers, store, "raised again")
 
 
 def kills(old: str, new: str, scratch: str) -> None:
     """the way back stays open if the server is killed during the raise"""
-    moments: dict[str, Callable[[Path, Daemon], bool]] = {
-        "the copy is begun": lambda data, _: any(data.glob("meta-before-*")),
-        "the copy is whole": lambda data, _: any(data.glob("meta-before-*[0-9]")),
-        "the level is noted": lambda data, _: "level" in json.loads((data / "meta/node.json").read_text()),
-        "a partition is raised": lambda _, server: "a partition was raised" in server.log(),
-        "the store is raised": lambda _, server: "raised to a new level" in server.log(),
-    }
+    kill_and_go_back(ARCHIVE, COPYING | RAISING, old, new, scratch)
+
+
+def conversion(old: str, new: str, scratch: str) -> None:
+    """a server is killed while it converts the store of the first release, whose copy the old release then opens"""
+    kill_and_go_back(FIRST_ARCHIVE, COPYING | CONVERTING, old, new, scratch)
+
+
+def kill_and_go_back(archive: str, moments: Moments, old: str, new: str, scratch: str) -> None:
     for number, (moment, has_come) in enumerate(moments.items()):
-        answers, data = unpack(ARCHIVE, f"{scratch}/{number}"), f"{scratch}/{number}/store"
-        with start_server(new, data, "--log", "warn,cairn=info,cairn_client=debug") as server:
+        answers, data = unpack(archive, f"{scratch}/{number}"), f"{scratch}/{number}/store"
+        with start_server(new, data, "--log", "warn,cairn=info,meta=info,cairn_client=debug") as server:
             wait_until(moment, lambda: has_come(Path(data), server), pause=0.0001)
             server.kill()
         left = [copy.name for copy in Path(data).glob("meta-before-*")]
@@ -92,13 +80,13 @@ def kills(old: str, new: str, scratch: str) -> None:
             compare(answers, store, "raised after the kill")
             write(store)
             store.daemon.kill()
-        go_back(store.daemon)
+        go_back(store.daemon, old, data)
         with Server(old, data) as store:
-            compare(own_answers(old), store, "put back after the kill")
+            compare(answers, store, "put back after the kill")
 
 
 def change_pointers(store: Store) -> None:
-    """Changes the objects whose current version the old gateway named by a pointer."""
+    """Changes the objects whose current version the first release named by a pointer."""
     token = store.swift.login("alpha:admin", "key of alpha:admin")
     for name, change, header, value in (
         ("ends", f"set --delete-at {FAR + 1}", "x-delete-at", str(FAR + 1)),
@@ -142,8 +130,14 @@ def expect_refusal(old: str, data: str) -> None:
     print(f"the old release changes no file, and says: {said}", flush=True)
 
 
-def go_back(server: Daemon) -> None:
+def go_back(server: Daemon, old: str, data: str) -> None:
+    """Runs the command in the server's log. The old release then advises to give up the later objects."""
     command = re.search(r"stop the server and run `(.*)`", server.log())
     if not command:
         raise Failed("the server's log does not say how to go back")
     subprocess.run(["sh", "-c", command[1]], check=True)
+    with start_server(old, data) as daemon:
+        ready = daemon.ready()
+        store = Store(old, ready["credentials"], Http(ready["swift"]))
+        if advice := re.search(rb"`cairn (garbage allow[ \d]+)`", store.run("cluster", "status").stdout):
+            store.cli(*advice[1].decode().split())

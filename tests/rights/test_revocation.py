@@ -413,7 +413,7 @@ def test_the_pair_of_the_variables_is_only_an_access_key(is_operator):
     ("user set default:s3-admin --password its-own-password", "change-me-now")])
 def test_a_store_of_0_5_loses_the_secret_key_as_a_password(before, secret_key):
     store = with_pair()
-    new, store.binary = store.binary, str(released("004e2329"))
+    new, store.binary = store.binary, str(released())
     with store:
         doors = doors_of_pair(store)
         session = doors.log_in("app", "change-me-now")

@@ -143,8 +143,7 @@ SUITES = {
                        OWN_NETWORK, in_memory=True)],
     "incidents": [pytest("faults/incidents", "-s --timeout=1800")],
     "rolling": [Step("python released/rolling.py", "python git", optional_tools="namespaces")],
-    # A fixture may build an earlier release, so only the tests are timed.
-    "sets": [pytest("faults/sets", "-rfEsP --timeout=600 -o timeout_func_only=true", "python git")],
+    "sets": [pytest("faults/sets", "-rfEsP --timeout=600 -o timeout_func_only=true")],
     "growth": [Step("python released/reencoding.py growth")],
     "load": [pytest("swift/test_reallife.py", "-s", variables=FULL_SIZE)],
     "crowd": full_size("rights/test_crowds.py rights/test_growth.py"),

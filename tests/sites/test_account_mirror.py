@@ -15,9 +15,7 @@ from datetime import datetime
 import pytest
 from accounts import ACCOUNT, add_remote, at, catch_up, is_rejected, replication, set_up, soon
 
-from support.build import binary, released
 from support.data import content
-from support.sites import two_sites
 from support.store import MIB, Store, raises_s3_error
 from support.waiting import eventually, eventually_true, wait_until
 
@@ -374,24 +372,16 @@ def test_a_bucket_that_the_fence_has_passed_over_is_fenced_later(mirrored):
 
 
 @pytest.mark.long
-@pytest.mark.needs("git")
-def test_a_bucket_that_a_switch_has_passed_over_is_fenced_later(tmp_path):
-    with two_sites(binaries=(str(released("2f7a978")), None)) as (a, b):
-        admin = a.user(f"{ACCOUNT}:admin")
-        admin.s3.create_bucket(Bucket="data")
-        set_up(a, b, tmp_path / "sites.toml")
-        catch_up(a)
-        replication(a, "switch")
-        a.cairn("worker", "set", "replication", "--pause", "1h")
-        # In 0.4 the property passes the check of a new bucket, as a request does that began before the switch.
-        a.cairn("bucket", "create", "late", "-a", ACCOUNT, "--property", "cairn-new-replica=true")
-        a.stop()
-        a.binary = binary()
-        a.start()
-        admin = at(a, admin)
-        eventually_true(lambda: admin.send("PUT", "/late/x", b"").status == 200)
-        a.cairn("worker", "set", "replication", "--resume")
-        eventually_true(lambda: admin.send("PUT", "/late/x", b"").status == 409, seconds=60)
+def test_a_bucket_that_a_switch_has_passed_over_is_fenced_later(mirrored):
+    a, _, admin = mirrored
+    replication(a, "switch")
+    a.cairn("worker", "set", "replication", "--pause", "1h")
+    # With the secret, the property passes the check of a new bucket, as a request does that began before the switch.
+    a.cairn("bucket", "create", "late", "-a", ACCOUNT, "--property", "cairn-new-replica=true",
+            "--secret-file", f"{a.data}/secret")
+    eventually_true(lambda: admin.send("PUT", "/late/x", b"").status == 200)
+    a.cairn("worker", "set", "replication", "--resume")
+    eventually_true(lambda: admin.send("PUT", "/late/x", b"").status == 409, seconds=60)
 
 
 @pytest.mark.long

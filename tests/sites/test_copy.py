@@ -9,7 +9,6 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from swiftclient import ClientException
 
-from support.build import released
 from support.data import unique
 from support.minio_server import PASSWORD, Minio
 from support.store import MIB, Store, raises_s3_error
@@ -287,22 +286,17 @@ def test_an_equal_object_of_another_copy_does_not_count_as_copied(sites):
     second.wait_for_status("index", "FAILED")
 
 
-@pytest.mark.needs("git")
-def test_an_equal_object_of_another_copy_is_found_after_an_upgrade(sites):
-    with open(os.path.join(sites[0].directory, "cairn.toml")) as file:
-        store = Store(settings=file.read())
-    new, store.binary = store.binary, str(released("f114170"))
-    with store:
-        copy, second = Copy((store, sites[1]), "minio"), Copy((store, sites[1]), "minio")
-        for source in copy, second:
-            source.put("index", b"equal")
-            source.start(copy.rule())
-            source.wait()
-        store.stop()
-        store.binary = new
-        store.start()
-        store.cairn("replication", "verify", second.bucket, "-a", "main", code=1)
-        assert copy.run("verify")["equal"]
+def test_a_comparison_finds_an_equal_object_of_another_copy(sites):
+    copy, second = Copy(sites, "minio"), Copy(sites, "minio")
+    for source in copy, second:
+        source.put("index", b"equal")
+    second.start(copy.rule())
+    second.wait()
+    copy.target.delete_object(Bucket=copy.bucket, Key="index")
+    copy.start()
+    copy.wait()
+    copy.store.cairn("replication", "verify", second.bucket, "-a", "main", code=1)
+    assert copy.run("verify")["equal"]
 
 
 @pytest.mark.parametrize("is_queued", [False, True])

@@ -136,7 +136,7 @@ def test_an_appended_version_comes_back_to_either_site(sites, is_locked):
 @pytest.mark.parametrize("first", ["lock", "lock and read", "heal and lock"])
 def test_a_locked_appended_version_that_the_last_release_has_mirrored_comes_back(first):
     """Reading the data records the hash at both sites. Without a hash, the replica gets the version again."""
-    release, data = str(released("f114170")), os.urandom(2 * MIB)
+    release, data = str(released()), os.urandom(2 * MIB)
     with two_sites(binaries=(release, release)) as (a, b):
         a.admin.s3.put_object_lock_configuration(
             Bucket=BUCKET, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})

@@ -11,9 +11,9 @@ import pytest
 import requests
 from accounts import ACCOUNT, add_remote, at, catch_up, is_rejected, put_policy, replication, set_up, soon
 
-from support.build import binary, released
+from support.build import released
 from support.sites import two_sites
-from support.store import REGION, User, raises_s3_error
+from support.store import REGION, raises_s3_error
 from support.waiting import eventually
 
 ACCEPT = "accept", "--all", "--from", "other"
@@ -316,7 +316,7 @@ def test_a_user_that_both_sites_declare_with_one_key_is_mirrored(sites, tmp_path
 @pytest.mark.needs("git")
 @pytest.mark.parametrize("old", ["source", "replica"])
 def test_an_account_is_switched_to_and_from_the_last_release(old, tmp_path):
-    release = str(released("2f7a978"))
+    release = str(released())
     with two_sites(binaries=(release, None) if old == "source" else (None, release)) as (a, b):
         admin = a.user(f"{ACCOUNT}:admin")
         admin.s3.create_bucket(Bucket="data")
@@ -383,35 +383,6 @@ def test_a_mirrored_user_gets_no_password_at_the_replica(mirrored, tmp_path):
     soon(lambda: iam.get_user(UserName="admin"))
     with raises_s3_error(409):
         iam.create_login_profile(UserName="admin", Password="Another-pass-1234")
-
-
-@pytest.mark.long
-@pytest.mark.needs("git")
-def test_what_the_last_release_has_merged_keeps_its_restrictions_and_grants_nothing(tmp_path):
-    release = str(released("2f7a978"))
-    with two_sites(binaries=(release, release)) as (a, b):
-        admin, app, leaver = (a.user(f"{ACCOUNT}:{name}") for name in ("admin", "app", "leaver"))
-        admin.s3.create_bucket(Bucket="data")
-        set_up(a, b, tmp_path / "sites.toml")
-        catch_up(a)
-        key = b.json("key", "create", app.name)
-        stray = User(b, app.name, app.password, key["access_key"], key["secret_key"])
-        b.cairn("user", "set", leaver.name, "--disable")
-        at(b, admin).s3.put_public_access_block(Bucket="data", PublicAccessBlockConfiguration={"BlockPublicAcls": True})
-        catch_up(a)
-        for site in b, a:
-            site.stop()
-            site.binary = binary()
-            site.start()
-        a.cairn("user", "set", leaver.name, "--role", "reader")
-        admin.s3.put_bucket_tagging(Bucket="data", Tagging={"TagSet": [{"Key": "after", "Value": "upgrade"}]})
-        catch_up(a)
-        assert replication(a, "verify", "--all")["equal"]
-        changes = replication(b, "status", "--all")["local_changes"]
-        assert {"user leaver is suspended", "bucket data has a stricter public access block"} <= set(changes)
-        for user in stray, at(b, leaver):
-            eventually(lambda user=user: is_rejected(user))
-        assert at(b, app).keys("data") == []
 
 
 def temp_url(site, key, path=f"/v1/AUTH_{ACCOUNT}/data/first", expires=4_000_000_000):

@@ -122,13 +122,13 @@ def test_a_deny_that_stops_the_operator_comes_with_advice(sites):
 @pytest.mark.needs("git")
 @pytest.mark.parametrize("old", ["source", "replica"])
 def test_the_other_site_may_run_the_last_release(old):
-    release = str(released("f114170"))
+    release = str(released())
     with two_sites(binaries=(release, None) if old == "source" else (None, release)) as (a, b):
         a.put("object")
         a.admin.s3.put_public_access_block(Bucket=BUCKET, PublicAccessBlockConfiguration=BLOCK)
         a.mirror_to(b)
         assert a.contents() == b.contents()
-        assert ("upgrade its site" in str(a.replication("status")["notes"])) == (old == "replica")
+        assert "upgrade its site" not in str(a.replication("status")["notes"])
         a.cairn("bucket", "set", BUCKET, "--frozen")
         b.replication("promote")
         b.put("from B")

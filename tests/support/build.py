@@ -1,4 +1,4 @@
-"""Finds or builds the binary to test, and those of the earlier releases."""
+"""Finds or builds the binary to test, and that of the previous release."""
 
 import json
 import os
@@ -11,6 +11,10 @@ from support.loopback import build_environment
 
 TREE = Path(__file__).resolve().parents[2]
 
+# The commit of the only release whose programs work with this tree's, and its feature level.
+PREVIOUS_RELEASE = "004e2329"
+PREVIOUS_LEVEL = 14
+
 # A release's own profile optimises every crate and macro, which takes longer than it saves these tests.
 UNOPTIMISED = ["--config=profile.dev.opt-level=0", '--config=profile.dev.package."*".opt-level=0']
 
@@ -21,14 +25,14 @@ def build(source: Path, target: Path, *options: str) -> Path:
     return target / "debug/cairn"
 
 
-def released(release: str) -> Path:
-    """The binary of the release. It is built from git once, and kept outside the tree."""
+def released() -> Path:
+    """The binary of the previous release. It is built from git once, and kept outside the tree."""
     cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "cairn-tests")
-    binary = cache / f"cairn-{release}"
+    binary = cache / f"cairn-{PREVIOUS_RELEASE}"
     if not binary.exists():
         cache.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=cache) as source:
-            archive = subprocess.check_output(["git", "archive", release], cwd=TREE)
+            archive = subprocess.check_output(["git", "archive", PREVIOUS_RELEASE], cwd=TREE)
             subprocess.run(["tar", "-x", "-C", source], input=archive, check=True)
             build(Path(source), Path(source, "target"), *UNOPTIMISED).rename(binary)
     return binary

@@ -16,7 +16,7 @@ ANY_PORT = "127.0.0.1:0"
 
 # The caller's settings could name a store of their own.
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("CAIRN_")}
-# No flags, because the first release has none for these.
+# In the environment, so that a flag can replace them.
 ENVIRONMENT |= {"CAIRN_S3_LISTEN": ANY_PORT, "CAIRN_CONSOLE_LISTEN": ANY_PORT}
 
 _held_ports: list[socket.socket] = []

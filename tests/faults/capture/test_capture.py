@@ -155,7 +155,7 @@ class ReadingWriter(SequentialWriter):
 @pytest.mark.parametrize("roles, mode", [("server", "offered"), ("meta chunk gateway", "offered"),
                                          ("server", "required"), ("meta chunk gateway", "used")])
 def test_a_rolling_upgrade_fails_no_request_and_leaves_nothing_in_clear(tmp_path, stack, roles, mode):
-    hosts = Hosts(str(build.released("004e2329")), tmp_path, stack)
+    hosts = Hosts(str(build.released()), tmp_path, stack)
     found = hosts.found_servers if roles == "server" else hosts.found_daemons
     found("--cluster-tls", mode)
     with recording(tmp_path / "before"):

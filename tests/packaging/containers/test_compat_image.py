@@ -1,12 +1,10 @@
-"""The compatibility image: its scripts, its refusals, and the compose file of an earlier release."""
+"""The compatibility image: its scripts and its refusals."""
 
 import json
-import subprocess
 from pathlib import Path
 
 import pytest
-from compose import Compose, service
-from container import ACCESS_KEY, BUCKET, COMPAT_IMAGE, SECRET_KEY, Bucket, samples, start
+from container import ACCESS_KEY, BUCKET, COMPAT_IMAGE, SECRET_KEY, Bucket, start
 
 from support.image import ROOT, podman, run
 
@@ -94,16 +92,3 @@ def test_the_script_for_mc() -> None:
         with pytest.raises(RuntimeError, match=cause):
             mc(command)
     assert [line.split()[-1] for line in mc("ls local").splitlines()] == ["more/", f"{BUCKET}/"]
-
-
-def test_the_compose_file_of_an_earlier_release(compose: Compose) -> None:
-    text = subprocess.check_output(["git", "show", "ba7f173:deploy/compose.yaml"], cwd=ROOT, text=True)
-    compose.load(text.replace("image: cairn", f"image: {COMPAT_IMAGE}"))
-    # Nothing in this file waits for `operator`, so Compose would take that service's end for a failure.
-    compose("up --wait --no-build --pull never meta1 meta2 meta3 chunk1 chunk2 chunk3 gateway")
-    compose("run --rm --pull never cli cluster status --wait 120s")
-    key = json.loads(compose("run --rm --no-deps --pull never cli key create operator --json"))
-    bucket = Bucket(service("gateway").url(), key["access_key"], key["secret_key"])
-    bucket.client.create_bucket(Bucket=BUCKET)
-    bucket.put(objects := samples())
-    bucket.verify(objects)
