@@ -2,6 +2,7 @@
 
 use crate::harness::{
     CliOutput, Daemon, Scene, Store, eventually, get, names, program, request, server_arguments,
+    tested_binary,
 };
 use serde_json::Value;
 use std::{
@@ -40,7 +41,7 @@ keys.LOKI2 = { secret = { file = "secret" }, enabled = false }
 "#;
 
 fn cairn(variables: &[(&str, &str)]) -> Command {
-    let mut command = program(Path::new(env!("CARGO_BIN_EXE_cairn")));
+    let mut command = program(Path::new(tested_binary()));
     command.envs(variables.iter().copied());
     command
 }

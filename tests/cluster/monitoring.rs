@@ -2,6 +2,7 @@
 
 use crate::harness::{
     CHUNKED_BYTES, DaemonId, Scene, TestCluster, eventually, get, program, server_arguments,
+    tested_binary,
 };
 use rustix::fs::{CWD, Mode, OFlags, mkfifoat, open};
 use std::{fs::File, io::Write, path::Path, time::Duration};
@@ -31,7 +32,7 @@ fn sigterm_ends_a_daemon_whose_threads_hang_with_a_failure() {
     let flags = OFlags::RDWR | OFlags::NONBLOCK | OFlags::CLOEXEC;
     let mut pipe = File::from(open(&log, flags, Mode::empty()).unwrap());
     let mut shell = program(Path::new("sh"));
-    shell.args(["-c", r#"exec "$0" "$@" 2>log.pipe"#, env!("CARGO_BIN_EXE_cairn")]);
+    shell.args(["-c", r#"exec "$0" "$@" 2>log.pipe"#, tested_binary()]);
     shell.env("CAIRN_SHUTDOWN_TIMEOUT", "1s").env("CAIRN_LOG", "info");
     let arguments = server_arguments(&scene, &scene.path("data"));
     let mut daemon = scene.daemon_with_command(shell, "server", &arguments);

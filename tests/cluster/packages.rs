@@ -1,6 +1,6 @@
 //! The Debian package and the archive, each unpacked and run.
 
-use crate::harness::{CliOutput, Scene, needs, program, server_arguments};
+use crate::harness::{CliOutput, Scene, needs, program, server_arguments, tested_binary};
 use std::{
     path::{Path, PathBuf},
     process::Command,
@@ -54,7 +54,7 @@ fn the_debian_package_and_the_archive_install_a_store_that_works() {
     let mut pack = Command::new(format!("{ROOT}/deploy/package"));
     // The best compression of an unoptimised binary would take a minute.
     pack.env("DPKG_DEB_COMPRESSOR_LEVEL", "1").env("GZIP", "-1");
-    run(pack.args(["--binary", env!("CARGO_BIN_EXE_cairn"), "--out"]).arg(&out));
+    run(pack.args(["--binary", tested_binary(), "--out"]).arg(&out));
 
     // An empty root directory for dpkg, with no other package installed.
     for directory in ["var/lib/dpkg/updates", "var/lib/dpkg/info", "etc"] {
@@ -107,7 +107,7 @@ fn the_debian_package_and_the_archive_install_a_store_that_works() {
         "{packaged_sections}"
     );
     // A binary that was built for CI has no debug information at all.
-    let has_debug_info = sections(Path::new(env!("CARGO_BIN_EXE_cairn"))).contains(".debug_info");
+    let has_debug_info = sections(Path::new(tested_binary())).contains(".debug_info");
     let debug_file = sections(&file_with_suffix(&out, ".debug"));
     assert_eq!(debug_file.contains(".debug_info"), has_debug_info, "{debug_file}");
 }

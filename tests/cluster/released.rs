@@ -1,7 +1,7 @@
 //! Promises of the earlier releases: scripts find every field that their commands printed, and stores that they
 //! wrote open whole.
 
-use crate::harness::{Daemon, Scene, Store, program, server_arguments};
+use crate::harness::{Daemon, Scene, Store, program, server_arguments, tested_binary};
 use serde_json::Value;
 use std::{path::Path, process::Command};
 
@@ -21,7 +21,7 @@ fn server(scene: &Scene, flags: &[&str]) -> (Daemon, Value) {
 fn check(script: &str, file: &str) {
     let _scene = Scene::new();
     let checked = Command::new("python3")
-        .args(["-B", &format!("{TESTS}/{script}"), "check", env!("CARGO_BIN_EXE_cairn")])
+        .args(["-B", &format!("{TESTS}/{script}"), "check", tested_binary()])
         .arg(format!("{TESTS}/{file}"))
         .output()
         .unwrap();
@@ -78,7 +78,7 @@ fn small_contents_change_only_the_values_that_tell_of_chunks() {
 fn play(flags: &[&str], other_values: &[&str]) {
     let scene = Scene::new();
     let (_server, ready) = server(&scene, flags);
-    let binaries = Path::new(env!("CARGO_BIN_EXE_cairn")).parent().unwrap();
+    let binaries = Path::new(tested_binary()).parent().unwrap();
     let path = format!("{}:{}", binaries.display(), std::env::var("PATH").unwrap());
     let run = |command: &str| -> Vec<Value> {
         // The first release created missing buckets unasked.

@@ -2,7 +2,7 @@
 
 use crate::harness::{
     CliOutput, Daemon, Scene, Store, TestCluster, TestShell, as_soon_as, chunk_files, eventually,
-    names, program, seeded_bytes, server_arguments, volumes_of,
+    names, program, seeded_bytes, server_arguments, tested_binary, volumes_of,
 };
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -218,7 +218,7 @@ fn spawn_with_default_sighup(store: &Store, arguments: &[&str]) -> Child {
     let script = "import os, signal, sys; signal.signal(signal.SIGHUP, signal.SIG_DFL); \
                   os.execv(sys.argv[1], sys.argv[1:])";
     let mut command = program(Path::new("python3"));
-    command.args(["-c", script, env!("CARGO_BIN_EXE_cairn")]).args(arguments);
+    command.args(["-c", script, tested_binary()]).args(arguments);
     command.arg("--credentials").arg(&store.credentials);
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
 }

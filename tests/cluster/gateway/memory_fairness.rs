@@ -1,7 +1,9 @@
 //! One client's slow transfers cannot use up the server's memory or file descriptors, and may finish during a shutdown.
 
 use super::{RawConnection, TIMEOUT, TestGateway};
-use crate::harness::{Scene, eventually, names, program, seeded_bytes, server_arguments};
+use crate::harness::{
+    Scene, eventually, names, program, seeded_bytes, server_arguments, tested_binary,
+};
 use bytes::Bytes;
 use client::Source;
 use futures::{StreamExt, future::select_all, stream};
@@ -161,7 +163,7 @@ fn slow_transfers_of_one_account_leave_memory_to_the_others() {
 fn one_client_address_cannot_use_all_file_descriptors() {
     let scene = Scene::new();
     let mut limited = program(Path::new("sh"));
-    limited.args(["-c", "ulimit -n 512 && exec \"$0\" \"$@\"", env!("CARGO_BIN_EXE_cairn")]);
+    limited.args(["-c", "ulimit -n 512 && exec \"$0\" \"$@\"", tested_binary()]);
     let arguments = server_arguments(&scene, &scene.path("data"));
     let mut server = scene.daemon_with_command(limited, "server", &arguments);
     let ready = server.ready();

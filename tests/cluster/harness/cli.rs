@@ -6,7 +6,7 @@ use std::{
     io::Read,
     path::Path,
     process::{Child, Command, Stdio},
-    sync::mpsc,
+    sync::{LazyLock, mpsc},
     time::{Duration, Instant},
 };
 
@@ -20,9 +20,15 @@ const INHERITED: [&str; 5] =
 /// Each thread has its own stack and heap, so the tests' bounds on memory hold only for a bounded number.
 const MAX_WORKER_THREADS: usize = 4;
 
+/// The binary under test. `tests/run --slow` can name another than this build's.
+pub fn tested_binary() -> &'static str {
+    static NAMED: LazyLock<Option<String>> = LazyLock::new(|| std::env::var("CAIRN_TEST_BIN").ok());
+    NAMED.as_deref().unwrap_or(env!("CARGO_BIN_EXE_cairn"))
+}
+
 /// A command for the binary under test.
 pub fn command() -> Command {
-    program(Path::new(env!("CARGO_BIN_EXE_cairn")))
+    program(Path::new(tested_binary()))
 }
 
 /// Like [`command`], for another binary, such as an installed one.
@@ -188,7 +194,7 @@ pub fn spawn_with_memory_limit<A: AsRef<OsStr>>(
     let mut shell = program(Path::new("sh"));
     // The shell counts in KiB.
     shell.args(["-c", "ulimit -d $0 && exec \"$@\""]).arg((bytes / 1024).to_string());
-    shell.arg(env!("CARGO_BIN_EXE_cairn")).args(arguments);
+    shell.arg(tested_binary()).args(arguments);
     shell.arg("--credentials").arg(credentials);
     shell.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     shell.spawn().unwrap()

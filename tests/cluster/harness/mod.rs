@@ -20,7 +20,7 @@ mod volume;
 mod wait;
 mod writers;
 
-pub use cli::{CliOutput, command, program, spawn_with_memory_limit};
+pub use cli::{CliOutput, command, program, spawn_with_memory_limit, tested_binary};
 pub use cluster::{DaemonId, Store, TestCluster, names, server_arguments, server_arguments_with};
 pub use copies::{copy, replace};
 pub use daemon::{Daemon, DaemonExit};

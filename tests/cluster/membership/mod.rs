@@ -13,7 +13,7 @@ mod sources;
 
 use crate::harness::{
     CliOutput, DaemonId, NumberedObject, Scene, TestCluster, WriteLoad, chunk_files, eventually,
-    program, read_volume_id,
+    program, read_volume_id, tested_binary,
 };
 use serde_json::Value;
 use std::{
@@ -83,7 +83,7 @@ impl<'a> ManualRunner<'a> {
 
     #[track_caller]
     fn run(&self, line: &str) -> CliOutput {
-        let mut command = program(Path::new(env!("CARGO_BIN_EXE_cairn")));
+        let mut command = program(Path::new(tested_binary()));
         command.args(self.arguments(line)).env("CAIRN_CREDENTIALS", &self.credentials);
         CliOutput::of(&mut command)
     }
