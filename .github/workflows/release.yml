@@ -44,12 +44,12 @@ jobs:
     needs: check
     uses: ./.github/workflows/test.yml
 
-  # The promises to users of earlier releases, and the image that users build themselves.
+  # What CI leaves out for time, the promises to users of earlier releases, and the image that users build themselves.
   long:
     needs: check
     strategy:
       matrix:
-        suite: [api, rolling, image]
+        suite: [slow, rustdoc, api, rolling, image]
     uses: ./.github/workflows/test.yml
     with:
       suite: ${{ matrix.suite }}

@@ -21,7 +21,7 @@ CARGO_TEST = ["cargo", "test", "--config", str(TESTS / "cargo-config.toml"), "--
 # Most tests of the crates wait more than they compute.
 CRATE_THREADS = 4
 
-# The crates' test programs that run with `--rest`, so that a plain `tests/run` stays within five minutes.
+# The crates' test programs that a plain `tests/run` leaves out, so that it stays within five minutes.
 SLOW_PROGRAMS = {"client/store"}
 
 # The simulation's tests in CI. The others are too slow without optimisation, and belong to the long suite.
@@ -95,6 +95,14 @@ def build() -> Build:
     return Build(programs, binary)
 
 
+def named_binary() -> str | None:
+    """The binary that the caller wants to test in place of this tree's."""
+    named = os.environ.get("CAIRN_TEST_BIN")
+    if named and not os.access(named, os.X_OK):
+        sys.exit(f"error: CAIRN_TEST_BIN={named} is not executable: set it to a cairn binary, or unset it")
+    return os.path.realpath(named) if named else None
+
+
 def declared_tools(*files: Path) -> tuple[str, ...]:
     """The tools that these files name in `needs!(…)` or `pytest.mark.needs(…)`."""
     declarations = [found for file in files for found in re.findall(r"\bneeds!?\(([^)]*)\)", file.read_text())]
@@ -146,12 +154,12 @@ def cluster_file(test: str) -> Path:
     return next(filter(Path.exists, files))
 
 
-def quick_names() -> set[str]:
-    return {line for line in QUICK.read_text().splitlines() if line and not line.startswith("#")}
+def listed_names(file: Path) -> set[str]:
+    return {line for line in file.read_text().splitlines() if line and not line.startswith("#")}
 
 
 def quick_tests(cluster: list[Job]) -> set[str]:
-    names = quick_names()
+    names = listed_names(QUICK)
     if unknown := names - {job.name for job in cluster}:
         sys.exit(f"error: {QUICK} names tests that do not exist: {', '.join(sorted(unknown))}")
     return names

@@ -16,7 +16,7 @@ from typing import IO
 
 from runner import machine
 from runner.installing import TESTS, TREE
-from runner.jobs import TARGET, declared_tools
+from runner.jobs import TARGET, declared_tools, named_binary
 from runner.tools import KUBERNETES_VERSIONS, Environment, Toolbox
 
 LOGS = TARGET / "long"
@@ -28,12 +28,14 @@ def cargo(*arguments: str | Path) -> None:
 
 
 def release_binary() -> Environment:
-    named = os.environ.get("CAIRN_TEST_BIN")
+    named = named_binary()
     if not named:
         cargo("build", "--release", "--locked", "--package", "cairn")
-    elif not os.access(named, os.X_OK):
-        sys.exit(f"error: CAIRN_TEST_BIN={named} is not executable: set it to a cairn binary, or unset it")
-    return {"CAIRN_TEST_BIN": os.path.realpath(named or TARGET / "release/cairn")}
+    return {"CAIRN_TEST_BIN": named or os.path.realpath(TARGET / "release/cairn")}
+
+
+def binary_if_named() -> Environment:
+    return {"CAIRN_TEST_BIN": named_binary() or ""}
 
 
 def static_binary() -> Environment:
@@ -133,6 +135,9 @@ def kubernetes(version: str) -> Step:
 
 
 SUITES = {
+    "slow": [Step("./run --slow", "", binary_if_named)],
+    "rustdoc": [Step("cargo doc --config cargo-config.toml --locked --workspace --no-deps --document-private-items", "",
+                     dict, {"RUSTDOCFLAGS": "-D warnings", "CARGO_TARGET_DIR": str(TARGET)})],
     "simulation": [Step("./simulate --tests", "", dict)],
     "chaos": [Step(f"{PYTHON} faults/chaos/main.py", "", optional_tools="mounts namespaces")],
     "endurance": [Step(f"{PYTHON} faults/endurance/main.py", "mounts fuse", optional_tools="haproxy")],

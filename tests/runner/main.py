@@ -1,8 +1,9 @@
 """Installs what the chosen tests need, builds them, and runs them.
 
   tests/run                       the crates' tests but the slowest, and the cluster tests of tests/cluster/quick.txt
-  tests/run --rest                all other tests of CI
-  tests/run --all                 both
+  tests/run --all                 the tests of CI: all crates and suites, without those of tests/slow.txt
+  tests/run --slow                the tests of tests/slow.txt; CAIRN_TEST_BIN may name another binary for them
+  tests/run --all --slow          both
   tests/run NAME [TEXT]...        the tests of a crate or a suite whose names contain one of the texts
   tests/run --long                all long suites, which takes hours
   tests/run --long NAME [ARG]...  one long suite; the arguments go to pytest or to the suite's script
@@ -12,13 +13,14 @@
 Exit codes: 1 if a test or the build has failed, 2 for wrong arguments, 3 if an installation has failed.
 """
 
+import os
 import shlex
 import signal
 import sys
 import textwrap
 from typing import NoReturn
 
-from runner import jobs, long_suites, machine
+from runner import jobs, long_suites, machine, slow
 from runner.installing import TESTS, TREE, InstallFailed, find_program
 from runner.jobs import Job, Kind
 from runner.report import Report, longest_first, say
@@ -33,6 +35,9 @@ CRATES = sorted({path.parent.name for path in TREE.glob("crates/*/Cargo.toml")} 
 PYTEST_SUITES = ["manual", "swift", "sites", "rights", "s3/", "operating", "clients", "console", "released"]
 
 SUITES = ["cluster", "simulation", *PYTEST_SUITES]
+
+# The choices that draw on all crates and suites.
+ALL, SLOW, BOTH = WIDE_CHOICES = "--all", "--slow", "--all --slow"
 
 # The tests of some crates create certificates.
 BASIC_TOOLS = ["cc", "openssl"]
@@ -49,7 +54,7 @@ def fail(code: int, message: str) -> NoReturn:
 
 
 def python_jobs(choice: str, texts: list[str], toolbox: Toolbox) -> list[Job]:
-    suites = PYTEST_SUITES if choice in ("--rest", "--all") else [choice] if choice in PYTEST_SUITES else []
+    suites = PYTEST_SUITES if choice in WIDE_CHOICES else [choice] if choice in PYTEST_SUITES else []
     return [job for suite in suites for job in jobs.pytest_jobs(suite.rstrip("/"), texts, toolbox)]
 
 
@@ -62,35 +67,47 @@ def rust_jobs(built: jobs.Build, choice: str, texts: list[str]) -> list[Job]:
         return jobs.simulation_jobs(built, texts)
     if choice in PYTEST_SUITES:
         return []
-    cluster = jobs.cluster_jobs(built, [])
+    crates, cluster = jobs.crate_jobs(built, None, []), jobs.cluster_jobs(built, [])
     quick = jobs.quick_tests(cluster)
-    first = [job for job in cluster if job.name in quick]
-    rest = [*jobs.example_jobs(), *(job for job in cluster if job.name not in quick), *jobs.simulation_jobs(built, [])]
-    for job in jobs.crate_jobs(built, None, []):
-        (rest if job.name in jobs.SLOW_PROGRAMS else first).append(job)
-    return {"": first, "--rest": rest, "--all": first + rest}[choice]
+    if choice in WIDE_CHOICES:
+        return [*crates, *jobs.example_jobs(), *cluster, *jobs.simulation_jobs(built, [])]
+    quick_crates = [job for job in crates if job.name not in jobs.SLOW_PROGRAMS]
+    return [job for job in cluster if job.name in quick] + quick_crates
+
+
+def chosen_part(choice: str, listed: list[Job]) -> list[Job]:
+    """A crate or a suite that is chosen by its name runs with its slow tests."""
+    usual_jobs, slow_jobs = slow.divide(listed)
+    return {ALL: usual_jobs, SLOW: slow_jobs, BOTH: usual_jobs + slow_jobs}.get(choice, listed)
 
 
 def tools_of(choice: str, texts: list[str], toolbox: Toolbox) -> list[str]:
     """What can be known before the build, so that a failed installation shows early."""
-    tools = [tool for job in python_jobs(choice, texts, toolbox) for tool in job.tools]
-    if choice in ("--rest", "--all") or (choice == "cluster" and not texts):
+    tools = [tool for job in chosen_part(choice, python_jobs(choice, texts, toolbox)) for tool in job.tools]
+    if choice in WIDE_CHOICES or (choice == "cluster" and not texts):
         tools += jobs.declared_tools(*(TESTS / "cluster").rglob("*.rs"))
     elif not choice:
-        tools += jobs.declared_tools(*map(jobs.cluster_file, sorted(jobs.quick_names())))
+        tools += jobs.declared_tools(*map(jobs.cluster_file, sorted(jobs.listed_names(jobs.QUICK))))
     return tools
 
 
 def run_tests(choice: str, texts: list[str], toolbox: Toolbox) -> bool:
+    named = jobs.named_binary() if choice == SLOW else None
+    if named and os.path.basename(named) != "cairn":
+        fail(2, f"some tests find the binary on the PATH, so copy {named} to a file with the name cairn")
     built = jobs.build()
     for text in texts:
         if not (python_jobs(choice, [text], toolbox) or rust_jobs(built, choice, [text])):
             fail(2, f"no test of {choice} has {text} in its name")
-    selected = longest_first([*python_jobs(choice, texts, toolbox), *rust_jobs(built, choice, texts)])
+    selected = [*python_jobs(choice, texts, toolbox), *rust_jobs(built, choice, texts)]
+    if choice in WIDE_CHOICES:
+        slow.check_list(selected)
+    selected = longest_first(chosen_part(choice, selected))
     toolbox.install(tool for job in selected for tool in job.tools)
     has_large_stores = any(job.is_heavy or job.kind == Kind.PYTEST for job in selected)
     with machine.scratch_directory(free_gib=3 if has_large_stores else 1) as scratch:
-        variables = {"CAIRN_TEST_BIN": built.binary, "CAIRN_TEST_SCRATCH": str(scratch), "PYTHONDONTWRITEBYTECODE": "1"}
+        binary = named or built.binary
+        variables = {"CAIRN_TEST_BIN": binary, "CAIRN_TEST_SCRATCH": str(scratch), "PYTHONDONTWRITEBYTECODE": "1"}
         scheduler, report = Scheduler(toolbox, variables, scratch), Report(selected)
 
         def run(batch: list[Job]) -> None:
@@ -125,6 +142,8 @@ def print_variables(names: list[str], toolbox: Toolbox) -> None:
 def dispatch(arguments: list[str]) -> bool:
     toolbox, only_installs = Toolbox(), arguments[:1] == ["--install"]
     choice, *rest = arguments[only_installs:] or [""]
+    if sorted([choice, *rest]) == [ALL, SLOW]:
+        choice, rest = BOTH, []
     if choice in ("-h", "--help"):
         print(usage())
         return True
@@ -142,7 +161,7 @@ def dispatch(arguments: list[str]) -> bool:
         choice = choice if choice in SUITES else choice.rstrip("/")
         if choice in long_suites.SUITES and choice not in (*CRATES, *SUITES):
             fail(2, f"{choice} is a long suite: run tests/run --long {choice}")
-        if choice not in (*CRATES, *SUITES) and (rest or choice not in ("", "--rest", "--all")):
+        if choice not in (*CRATES, *SUITES) and (rest or choice not in ("", *WIDE_CHOICES)):
             fail(2, f"there is no crate, suite or option {' '.join([choice, *rest])}\n\n{usage()}")
         tools = tools_of(choice, rest, toolbox)
 
