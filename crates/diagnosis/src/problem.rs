@@ -27,8 +27,10 @@ macro_rules! kinds {
 kinds! {
     /// A metadata node does not respond.
     NodeSilent = "node_silent",
-    /// A metadata node is running but cannot serve: its work is stalled, its clock is off, or it is not admitted.
+    /// A metadata node is running but cannot serve: its clock is off, or it is not admitted.
     NodeNotReady = "node_not_ready",
+    /// Work waits for a replica or a listing of a metadata node, and none of it completes.
+    NodeStalled = "node_stalled",
     /// The disk of a metadata node is below its reserve: the node accepts only deletes.
     NodeDiskLow = "node_disk_low",
     /// The disk of a metadata node hangs: the node accepts no changes.

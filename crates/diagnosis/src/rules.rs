@@ -102,7 +102,7 @@ impl ProblemFinder<'_> {
             // A survivor waits for the others of its set.
             if self.is_in_outage(node.id) {
                 problems.retain(|problem| {
-                    !problem.text.contains(stall::STALLED) && !problem.text.ends_with(NOT_ADMITTED)
+                    problem.kind != Kind::NodeStalled && !problem.text.ends_with(NOT_ADMITTED)
                 });
             }
             self.problems.extend(problems);

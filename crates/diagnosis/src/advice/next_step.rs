@@ -171,9 +171,11 @@ fn short_step(finding: &Finding) -> Option<String> {
 
 fn problem_step(kind: Kind) -> Option<&'static str> {
     Some(match kind {
-        Kind::NodeSilent | Kind::NodeNotReady | Kind::NodeDiskHangs | Kind::NoLeader => {
-            "check the metadata nodes"
-        }
+        Kind::NodeSilent
+        | Kind::NodeNotReady
+        | Kind::NodeStalled
+        | Kind::NodeDiskHangs
+        | Kind::NoLeader => "check the metadata nodes",
         Kind::NodeDiskLow => "free some space on the disks of the metadata nodes",
         Kind::VolumeFull | Kind::StoreFull => "add disks or delete objects",
         Kind::FreeingSpace => "wait up to two minutes, while Cairn frees space",

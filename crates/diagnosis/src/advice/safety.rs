@@ -5,7 +5,6 @@ use super::{Advice, DownHost, Note, health_advice, verdict::state};
 use crate::{
     Finding, Health, Kind, PolicyHealth, Problem, Survey, Verdict, Warning,
     outage::{SetOutage, is_consequence},
-    rules::stall::STALLED,
     words::{format_count, format_method, format_number, former_code},
 };
 use model::{ReplicationStatus, Worker};
@@ -258,8 +257,7 @@ pub(super) fn has_problem(health: &Health, kind: Kind) -> bool {
 
 /// Whether a partition or a gateway is stalled.
 pub(super) fn has_stall(health: &Health, warnings: &[Warning]) -> bool {
-    let is_stall = |finding: &Finding| matches!(finding, Finding::Problem { problem: Kind::NodeNotReady, text } if text.contains(STALLED));
-    health.findings.iter().any(is_stall)
+    has_problem(health, Kind::NodeStalled)
         || warnings.iter().any(|warning| matches!(warning, Warning::GatewayStalled { .. }))
 }
 

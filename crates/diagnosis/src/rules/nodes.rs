@@ -1,5 +1,6 @@
 //! What a working metadata node is. Status, the verdict and "may stop" share this definition.
 
+use super::stall::STALLED;
 use crate::{DiskStatus, Kind, NodeStatus, Problem};
 use model::ClusterMap;
 
@@ -12,7 +13,8 @@ pub(crate) fn problems(map: &ClusterMap, node: &NodeStatus) -> Vec<Problem> {
     let mut problems = Vec::new();
     if let Some(why) = &node.trouble {
         let text = format!("{} is not ready: {why}", name());
-        problems.push(Problem { kind: Kind::NodeNotReady, text });
+        let kind = if why.contains(STALLED) { Kind::NodeStalled } else { Kind::NodeNotReady };
+        problems.push(Problem { kind, text });
     }
     let Some(disk) = node.disk else { return problems };
     if disk.hangs {

@@ -63,6 +63,7 @@ fn no_stop_counts_on_a_disk_that_may_be_hung() {
 
 #[test]
 fn a_stall_leads_the_verdict() {
+    assert_eq!(survey_with(stall).problems[0].kind.name(), "node_stalled");
     let healthy = survey_with(|_| ());
     let gateway = vec![Warning::of_stalled_gateway("node2:9000".to_owned())];
     assert_eq!(healthy.broken_links_without("node3", &gateway), gateway);
