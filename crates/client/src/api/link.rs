@@ -84,6 +84,7 @@ impl Link {
 
 /// The result of a link.
 #[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
 pub struct Linked {
     /// The content ID of the new object.
     pub content: ContentId,

@@ -76,6 +76,7 @@ pub(crate) fn chunk_maps(
 
 /// An object and a list of its chunks.
 #[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
 pub struct Located {
     /// The object with its chunk maps. If the object is encrypted, they may cover more than its size.
     pub object: Object,
@@ -85,6 +86,7 @@ pub struct Located {
 
 /// A position of a metachunk.
 #[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
 pub struct LocatedChunk {
     /// The chunk's name.
     pub name: ChunkName,
@@ -113,6 +115,7 @@ names_revision!(LocateObject);
 
 /// The location of an object's data.
 #[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
 pub struct Placed {
     /// The location of a small object's data; `None` if the object is empty or has chunks of its own.
     pub small: Option<SmallPlace>,

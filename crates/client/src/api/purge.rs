@@ -45,6 +45,7 @@ impl Client {
 
 /// The numbers of removed versions and delete markers.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct Removed {
     /// Versions that were removed, or hidden by a delete marker.
     pub versions: u64,

@@ -33,6 +33,7 @@ use tokio::time::Instant;
 
 /// The result of an upload.
 #[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
 pub struct Stored {
     /// The content ID.
     pub content: ContentId,

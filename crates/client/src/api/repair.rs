@@ -27,6 +27,7 @@ pub struct ChunkCheck {
 
 /// The result of repairing an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct Repaired {
     /// The version.
     pub version: Version,

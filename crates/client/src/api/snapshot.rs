@@ -105,6 +105,7 @@ impl Client {
 
 /// The result of taking a snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct Snapshot {
     /// The number of versions in the snapshot, excluding delete markers.
     pub objects: u64,
