@@ -216,7 +216,7 @@ impl Import<'_> {
         let (settings, rights) = self.read_settings(source, name).await?;
         if *existing == Existing::Missing {
             self.target
-                .create(name, Some(gateway).filter(|_| self.source.dialect != Dialect::Swift))
+                .create(name, (self.source.dialect != Dialect::Swift).then_some(gateway))
                 .await?;
         }
         // A bucket that is refused stays writable.
