@@ -79,14 +79,14 @@ impl Error {
         Self { kind, message: message.into() }
     }
 
-    /// Adds the remedy to the error of a call that only a site of an unsupported release rejects.
+    /// Adds the remedy to the error of a call that a site of an unsupported release rejects.
     pub(crate) fn with_upgrade_advice(self) -> Self {
         if self.kind != ErrorKind::Rejected {
             return self;
         }
         let message = format!(
-            "the other site is more than one release behind: upgrade it to release 0.5 or later, and \
-             run `cairn cluster upgrade` there ({})",
+            "{}; if the other site is more than one release behind, upgrade it to release 0.5 or \
+             later, and run `cairn cluster upgrade` there",
             self.message
         );
         Self { message, ..self }
