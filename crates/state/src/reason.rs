@@ -6,7 +6,7 @@
 //! - clients of release 0.5 recognize a frozen container by the end of the message ([`model::Frozen::refused`]);
 //! - its gateways recognize the rejections of a replica in the same way ([`ReplicaRefusal`]);
 //! - so a conflict about a container may end with a name only if the message begins with "another job";
-//! - scripts recognize a missing container by "no container", as `tests/released/cluster.py` does;
+//! - the command line replaces the words "no container" with "no bucket";
 //! - gateways of 0.5 recognize a quota in properties by the start of the message ([`Quota::is_exceeded_error`]).
 //!
 //! A caller who may write or delete need not be allowed to read. So a message about an object or a quota has only what
