@@ -1,4 +1,4 @@
-"""The rules that a store must keep. tests/README.md states the same bounds."""
+"""The rules that a store must keep."""
 
 import collections
 import contextlib
