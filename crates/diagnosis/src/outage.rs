@@ -15,6 +15,10 @@ pub(crate) use set::{is_consequence, silent_member_text};
 use model::text::shell_word;
 use std::path::Path;
 
+/// The two ways to this release for a cluster whose feature level is below [`model::level::FLOOR`].
+pub const BELOW_FLOOR_ADVICE: &str = "stop all metadata nodes, and then start them with this \
+    release. To upgrade without a stop, roll to release 0.5 first, and run its `cairn cluster upgrade`";
+
 /// The most names in a list. The others are counted.
 const MAX_NAMES: usize = 6;
 

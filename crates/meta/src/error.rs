@@ -85,6 +85,17 @@ pub enum Error {
         /// The reason and its remedy.
         why: String,
     },
+    /// The cluster's feature level is below the floor, and a node of an older release still runs.
+    #[error(
+        "the cluster's feature level is too low for a rolling upgrade to this release, and the \
+         metadata node at {peer} runs release {version}: {}",
+        diagnosis::outage::BELOW_FLOOR_ADVICE
+    )]
+    BelowFloor {
+        /// The address of that node.
+        peer: String,
+        version: String,
+    },
     /// The cluster was restored elsewhere, and its volumes now use the restored metadata nodes.
     #[error(
         "the metadata in {path} is out of date: the cluster has been restored, and its \

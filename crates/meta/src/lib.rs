@@ -17,7 +17,7 @@
 //! | `peers` | the other metadata nodes: connections, peer set, clock skew, admission state |
 //! | `consensus` | partitions as Raft groups: proposing commands and reading state |
 //! | `node` | a node's replicas and shared state, the cluster map, and calls to chunk servers |
-//! | `startup` | bootstrap, joining, admission, and the address check |
+//! | `startup` | bootstrap, joining, admission, the address check, and the conversion of older stores |
 //! | [`backup`] | backup and restore |
 //! | `worker` | background work, and the status reports on it |
 //! | `service` | the gRPC services |
@@ -56,6 +56,7 @@ pub use model::{Clock, Random};
 pub use node::Node;
 pub use seams::{OpenStores, PartitionStores, Seams};
 pub use service::Services;
+pub use startup::conversion::commands::UNRECORDED_DECLARATION_MARKS;
 pub use storage::{
     identity::{cluster_of, has_peers, is_new, may_have_metadata, partitions_of},
     pre_upgrade_copy::copy_before_upgrade,

@@ -5,6 +5,7 @@ mod admission;
 mod backups;
 mod clocks;
 mod cluster_time;
+mod conversion;
 mod copies;
 mod disk;
 mod expiry;

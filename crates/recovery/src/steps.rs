@@ -2,7 +2,7 @@
 
 use boxed::boxed;
 use client::{Client, Error};
-use model::{ErrorKind, Subject, level};
+use model::{ErrorKind, Subject};
 use std::time::Duration;
 
 pub use diagnosis::{RecoveryProgress as Progress, RecoveryStep as Step};
@@ -41,10 +41,6 @@ pub async fn after(client: &Client, progress: &Progress) -> Result<Step, Error> 
 /// `before` is the progress from before the salvage listed the unclaimed blobs.
 #[boxed]
 pub async fn record_salvage(client: &Client, before: &Progress) -> Result<(), Error> {
-    // Nodes of an earlier release advise no steps.
-    if client.cluster().cached_features().level < level::RECOVERY_STEPS {
-        return Ok(());
-    }
     client.cluster().record_salvage(&before.report.searched).await
 }
 

@@ -1,6 +1,5 @@
-//! Automatic feature level upgrades, for single servers and new clusters.
+//! The upgrade of a single server to this release's feature level, at its start.
 
-use crate::output::level_number;
 use anyhow::Context;
 use client::{Client, Error, admin::Levels};
 use meta::Config;
@@ -10,13 +9,13 @@ use std::{
 };
 use tokio::time::Instant;
 
-/// How long startup waits for all metadata nodes and leaders to respond.
-pub const UPGRADE_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long startup waits for the leaders to respond.
+const UPGRADE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The delay between attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Upgrades all partitions to the highest feature level that every metadata node supports.
+/// Upgrades all partitions to the highest feature level.
 pub async fn upgrade(client: &Client) -> Result<(), Error> {
     let deadline = Instant::now() + UPGRADE_TIMEOUT;
     loop {
@@ -24,9 +23,8 @@ pub async fn upgrade(client: &Client) -> Result<(), Error> {
             Ok(Levels { current, known: supported }) if current >= supported => return Ok(()),
             Ok(Levels { current, known: supported }) => {
                 client.cluster().raise(supported).await?;
-                // The tests of earlier releases wait for this exact log message.
                 tracing::info!(
-                    from = level_number(current),
+                    from = current,
                     to = supported,
                     "the store was raised to a new level"
                 );

@@ -2,7 +2,7 @@
 
 use super::{
     audit_log::DaemonAudit,
-    auto_upgrade, backups,
+    backups,
     data_dir::DataDir,
     exporter, listen,
     packing::PackerTask,
@@ -54,7 +54,6 @@ pub async fn run(mut config: MetaSettings, output: Output) -> anyhow::Result<()>
     let seams = seams(connector, settings.cache_bytes);
     let (node, failures) = Node::open(settings, seams, keys.clone()).await?;
     node.check_is_single(proto::v1::Era::default(), 0).await?;
-    node.set_awaits_upgrade(node.is_bootstrapping());
     node.set_awaits_volumes(node.is_bootstrapping());
     let packing = PackerTask::start(&node, client.clone(), config.metadata.packer());
 
@@ -69,25 +68,13 @@ pub async fn run(mut config: MetaSettings, output: Output) -> anyhow::Result<()>
     let workers = spawn_workers(&node, client.clone(), &stop);
 
     let start = async {
-        let created = node.bootstrap().await?;
+        node.bootstrap().await?;
         wait_until_ready(node.clone()).await;
-        if created && let Err(error) = auto_upgrade::upgrade(&client).await {
-            let error = format!("{error:#}");
-            tracing::warn!(
-                error,
-                "cannot upgrade the new cluster's feature level: run `cairn cluster upgrade`"
-            );
-        }
         let ready = ReadyReport::new("meta", address.clone(), data.path().to_path_buf());
         ready.print(output).context("cannot write to standard output")?;
         tokio::time::sleep(FIRST_VOLUMES_TIMEOUT).await;
         node.set_awaits_volumes(false);
         audit.start_uploads(&client);
-        if !created {
-            // The node that bootstrapped the cluster upgrades its feature level; give that node time.
-            tokio::time::sleep(auto_upgrade::UPGRADE_TIMEOUT).await;
-        }
-        node.set_awaits_upgrade(false);
         Ok(())
     };
     let outcome = tokio::select! {

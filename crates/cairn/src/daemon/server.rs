@@ -21,7 +21,6 @@ use super::{
     welcome::ReadyReport,
 };
 use crate::{
-    apply::StartRun,
     config::{ServerSettings, reject_minio_data},
     minio,
     output::Output,
@@ -119,7 +118,7 @@ pub async fn run(
         auto_upgrade::copy_before_upgrade(&settings, &config.local_volumes()).await?;
         let seams = meta::seams(shared_connector.clone(), settings.cache_bytes);
         let (node, failures) = Node::open(settings, seams, keys.clone()).await?;
-        node.set_awaits_upgrade(node.is_bootstrapping() || node.is_single());
+        node.set_awaits_upgrade(node.is_single());
         (Some(node), Some(failures))
     } else {
         tracing::info!(address, "this server is not among its peers, so it holds no metadata");
@@ -189,12 +188,12 @@ pub async fn run(
     let directory = Arc::new(directory.with_older_callers(older_callers));
     let client = new_client()?;
     let endpoints = gateway_tasks.endpoints.clone();
-    // Volumes register after the upgrade: a new cluster is at feature level 1, which does not record a volume's disk.
-    let upgraded = Arc::new(Notify::new());
+    // Volumes register once the node has started, and a new cluster has its voters.
+    let may_register = Arc::new(Notify::new());
     let mut heartbeats = volumes::spawn_heartbeats(
         &server,
         &directory,
-        upgraded.clone().notified_owned(),
+        may_register.clone().notified_owned(),
         &stop_roles,
     );
 
@@ -239,7 +238,7 @@ pub async fn run(
             let join = async { tokio::try_join!(start_node(node, &client), Box::pin(replace)) };
             let is_in_further_set =
                 config.metadata.replica_set().is_some_and(|set| set != SetId::FIRST);
-            let register = Box::pin(register_while_joining(&client, &upgraded));
+            let register = Box::pin(register_while_joining(&client, &may_register));
             tokio::select! {
                 joined = Box::pin(join) => {
                     if !node.is_removed() {
@@ -258,7 +257,7 @@ pub async fn run(
         if has_peers && !file.exists() && !is_restored {
             peers::wait_for_voters(&client).await;
         }
-        upgraded.notify_one();
+        may_register.notify_one();
         let registered = volumes::wait_until_registered(&server, &directory, &address);
         if tokio::time::timeout(VOLUMES_TIMEOUT, registered).await.is_err() {
             tracing::warn!("some volumes have not registered yet: starting without them");
@@ -395,8 +394,6 @@ async fn start_node(node: &Node, client: &Client) -> anyhow::Result<()> {
     meta::wait_until_ready(node.clone()).await;
     // With several nodes, an operator upgrades the feature level once all of them run this release.
     if node.is_single() {
-        let recorded = StartRun::before_upgrade(client).await;
-        recorded.context("cannot prepare the store for its upgrade")?;
         match auto_upgrade::upgrade(client).await {
             Err(error @ client::Error::Conflict(_)) => tracing::warn!(
                 "the store keeps its feature level: {error}; then run `cairn cluster upgrade`"
@@ -412,14 +409,14 @@ async fn start_node(node: &Node, client: &Client) -> anyhow::Result<()> {
 }
 
 /// Lets the volumes register before their server's node has joined. No further replica set forms during a recovery, and
-/// the recovery needs these volumes. A cluster that has volumes is past its first upgrade.
-async fn register_while_joining(client: &Client, upgraded: &Notify) -> Infallible {
+/// the recovery needs these volumes. A cluster that has volumes is no longer new.
+async fn register_while_joining(client: &Client, may_register: &Notify) -> Infallible {
     let has_volumes = async || {
         anyhow::ensure!(!client.cluster().map().await?.volumes.is_empty(), "it has no volumes yet");
         Ok(())
     };
     peers::retry("for the cluster", has_volumes).await;
-    upgraded.notify_one();
+    may_register.notify_one();
     std::future::pending().await
 }
 

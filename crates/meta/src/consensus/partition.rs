@@ -27,7 +27,7 @@ use crate::{
     },
 };
 use kvstore::Store;
-use model::{Error, ErrorKind, PartitionId, Recovery, Subject, error_condition::overloaded};
+use model::{Error, ErrorKind, PartitionId, Recovery, Subject, error_condition::overloaded, level};
 use openraft::{RaftMetrics, ServerState, async_runtime::WatchReceiver};
 use proto::v1::CommittedEntry;
 use state::LogTime;
@@ -258,6 +258,21 @@ impl Partition {
     /// The partition's feature level, as far as this replica has applied the log.
     pub fn feature_level(&self) -> u32 {
         self.inner.replica.applied_state.level()
+    }
+
+    /// Whether this replica has reached [`level::FLOOR`]. Until then it takes part in Raft, but accepts no command and
+    /// gives no consistent view, except to its conversion.
+    pub fn is_converted(&self) -> bool {
+        self.feature_level() >= level::FLOOR
+    }
+
+    /// Fails with a retryable error unless this replica [is converted](Self::is_converted).
+    pub fn check_is_converted(&self) -> Result<(), Error> {
+        if self.is_converted() {
+            return Ok(());
+        }
+        let id = self.id();
+        Err(Error::unavailable(format!("partition {id} is still being prepared for this release")))
     }
 
     /// Checks applied records against the redundancy goals.

@@ -40,7 +40,7 @@ pub(crate) use open::{open_log, open_stores};
 
 use crate::{
     Config, Error,
-    consensus::partition::{DEADLINE, Partition, RequestError, Timers},
+    consensus::partition::{DEADLINE, Partition, Timers},
     node::{
         backlog::InlineBacklog,
         downloads::ActiveDownloads,
@@ -62,7 +62,7 @@ use std::{
     sync::{Arc, atomic::AtomicBool},
     time::Duration,
 };
-use tokio::{sync::mpsc, task::JoinHandle};
+use tokio::sync::mpsc;
 use transport::Keys;
 use wal::Wal;
 
@@ -123,8 +123,6 @@ pub struct NodeState {
     activity: activity::NodeActivity,
     /// For each partition, a log time before which no job is due.
     pub(crate) first_due: Mutex<BTreeMap<PartitionId, u64>>,
-    /// The task that reads all ACLs for an upgrade, until a request has taken its result.
-    pub(crate) grant_scan: tokio::sync::Mutex<Option<JoinHandle<Result<(), RequestError>>>>,
     pub(crate) wal: Wal,
     pub(crate) space: Arc<SpaceMonitor>,
     pub(crate) copies: Arc<CopyGate>,
@@ -241,6 +239,15 @@ impl Node {
 
     /// Waits until a local replica has applied everything that was acknowledged before the call.
     pub(crate) async fn catch_up(&self, partition: &Partition) -> Result<(), model::Error> {
+        self.catch_up_at_any_level(partition).await?;
+        partition.check_is_converted()
+    }
+
+    /// As [`Self::catch_up`], also for a partition that is not converted yet.
+    pub(crate) async fn catch_up_at_any_level(
+        &self,
+        partition: &Partition,
+    ) -> Result<(), model::Error> {
         let index = if partition.is_leader() {
             partition.read_index().await?
         } else {
@@ -260,15 +267,6 @@ impl Node {
     /// The replicas of the partitions that keep accounts and containers.
     pub(crate) fn data_partitions(&self) -> impl Iterator<Item = &Partition> {
         self.partitions.values().filter(|partition| partition.id() != PartitionId::DIRECTORY)
-    }
-
-    /// [`Self::catch_up`] for all data partitions.
-    pub(crate) async fn catch_up_data(&self) -> Result<(), model::Error> {
-        let catch_ups: Vec<_> =
-            self.data_partitions().map(|partition| self.catch_up(partition)).collect();
-        // No command was proposed, so the error must not be *indeterminate*.
-        let failed = |error: model::Error| model::Error::unavailable(error.message);
-        futures::future::try_join_all(catch_ups).await.map(drop).map_err(failed)
     }
 
     /// Fetches a read index from the presumed leader of a partition.
@@ -303,7 +301,8 @@ impl Node {
         self.admission.clock_skew().map(|skew| skew.to_string())
     }
 
-    /// Whether this node can serve: the cluster exists and every partition that it serves has a leader.
+    /// Whether this node can serve: the cluster exists, and every partition that it serves has a leader and is
+    /// converted.
     pub fn ready(&self) -> Result<(), String> {
         let has_cluster = self.identity.lock().cluster.is_some();
         if !has_cluster && self.registry.logged_map().is_err() {
@@ -333,18 +332,26 @@ impl Node {
             return Err(diagnosis::outage::NO_MAJORITY.to_owned());
         }
         match self.partitions.values().filter(|partition| self.lacks_leader(partition)).count() {
-            0 => Ok(()),
+            0 => self.pending_conversion().map_or(Ok(()), Err),
             1 => Err("1 partition has no leader".to_owned()),
             n => Err(format!("{n} partitions have no leader")),
         }
     }
 
+    /// Says so if a replica with which this node serves is below the lowest feature level that serves.
+    pub(crate) fn pending_conversion(&self) -> Option<String> {
+        let is_pending = |replica: &Partition| !replica.is_converted() && self.serves_with(replica);
+        let has_pending = self.partitions.values().any(is_pending);
+        has_pending.then(|| "the metadata is not converted to this release's format yet".to_owned())
+    }
+
     /// Whether a partition that this node serves has no leader, for another reason than a stall of its local replica.
     fn lacks_leader(&self, partition: &Partition) -> bool {
-        if partition.has_leader() || partition.has_own_stall() {
-            return false;
-        }
-        // With sets, a replica that is still being copied, or has left its group, serves nothing and does not count.
+        !partition.has_leader() && !partition.has_own_stall() && self.serves_with(partition)
+    }
+
+    /// With sets, a replica that is still being copied, or has left its group, serves nothing.
+    fn serves_with(&self, partition: &Partition) -> bool {
         !self.has_sets() || partition.id() == PartitionId::DIRECTORY || partition.is_serving()
     }
 }

@@ -138,7 +138,6 @@ impl Node {
                 former_members: Default::default(),
                 is_closing: Arc::default(),
                 failed_handovers: Mutex::default(),
-                grant_scan: Default::default(),
                 first_due: Mutex::default(),
                 config,
                 seams,

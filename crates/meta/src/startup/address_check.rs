@@ -40,11 +40,8 @@ impl Node {
         announced: &str,
     ) -> Result<(), model::Error> {
         let Some(known) = self.peer_set().nodes.remove(&id) else { return Ok(()) };
-        // A node of an older release does not report its boot, and is then taken on trust. This node always reports
-        // its boot, so a responder with this node's id and no boot is another process.
         let is_this_boot = |response: &v1::IdentifyResponse| {
-            response.id == id
-                && response.boot.map_or(id != self.id().0, |other| boot == other.into())
+            response.id == id && response.boot.is_some_and(|other| boot == other.into())
         };
         let has_new_address = !announced.is_empty() && announced != known;
         let has_moved = async {

@@ -27,14 +27,14 @@ const ATTEMPTS_PER_LOG_LINE: u32 = 50;
 
 impl Node {
     /// Bootstraps the cluster if it does not exist, and otherwise requests admission: the peers' check that this node's
-    /// data directory was not rolled back. Returns once this node is a member of all its partitions; the result is true
-    /// if it has just created the cluster.
+    /// data directory was not rolled back. Returns once this node is a member of all its partitions, and they are
+    /// converted.
     ///
     /// # Errors
     /// The data directory is an older copy, belongs to another cluster, or is new although the cluster exists without
-    /// it. Or the cluster knows this node at another address.
+    /// it. Or the cluster knows this node at another address, or is too old for a rolling upgrade.
     #[boxed]
-    pub async fn bootstrap(&self) -> Result<bool, Error> {
+    pub async fn bootstrap(&self) -> Result<(), Error> {
         if self.set != SetId::FIRST && self.is_bootstrapping() {
             return Err(Error::Join {
                 path: self.config.data_dir.clone(),
@@ -45,6 +45,19 @@ impl Node {
             });
         }
         self.warn_of_unknown_peers();
+        // Before the admission, so that a refused node has taken no part in the cluster.
+        self.check_releases_of_peers().await?;
+        // The other steps may wait for a leader's workers, and those for the conversion.
+        self.start_converting();
+        tokio::select! {
+            biased;
+            error = self.watch_releases_of_peers() => Err(error),
+            result = self.become_member() => result,
+        }
+    }
+
+    #[boxed]
+    async fn become_member(&self) -> Result<(), Error> {
         if self.is_joining() {
             Box::pin(self.join()).await?;
         } else {
@@ -56,9 +69,8 @@ impl Node {
                 self.initialize(members).await?;
             }
         }
-        let created = self.ensure_cluster_record().await?;
-        self.check_peers().await?;
-        Ok(created)
+        self.ensure_cluster_record().await?;
+        self.check_peers().await
     }
 
     /// Whether this node is about to bootstrap a cluster, alone or with its peers.
@@ -227,26 +239,23 @@ impl Node {
         Ok(())
     }
 
-    /// Runs at every start: waits for the cluster's first record, then adopts the cluster ID and updates this node's
-    /// address. In a new cluster, the leader of partition 0 writes the record. Returns whether this node wrote it.
-    async fn ensure_cluster_record(&self) -> Result<bool, Error> {
-        let mut created = false;
+    /// Runs at every start: waits for the cluster's first record, adopts the cluster ID, waits for the conversion, and
+    /// updates this node's address. In a new cluster, the leader of partition 0 writes the record, once it has set the
+    /// feature level.
+    async fn ensure_cluster_record(&self) -> Result<(), Error> {
         loop {
             if let Ok(map) = self.registry.logged_map() {
                 self.adopt_cluster_id(map.cluster)?;
-                self.update_address(&map).await?;
-                return Ok(created);
+                self.wait_for_conversion().await;
+                return self.update_address(&map).await;
             }
-            if self.directory().is_leader() {
+            if self.directory().is_leader() && self.directory().is_converted() {
                 let command = self.init_cluster_command();
-                match self.directory().propose(self.now(), None, command).await {
-                    Ok(_) => created = true,
-                    Err(error) => {
-                        tracing::warn!(
-                            error = %model::Error::from(error),
-                            "cannot write the cluster's first record yet; retrying"
-                        );
-                    }
+                if let Err(error) = self.directory().propose(self.now(), None, command).await {
+                    tracing::warn!(
+                        error = %model::Error::from(error),
+                        "cannot write the cluster's first record yet; retrying"
+                    );
                 }
             }
             tokio::time::sleep(MAP_POLL_INTERVAL).await;

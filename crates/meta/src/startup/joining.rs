@@ -6,7 +6,7 @@
 use super::admission::{ANNOUNCE_INTERVAL, RETRY_DELAY};
 use crate::{Error, consensus::partition::Partition, node::Node, peers::clock_skew::MAX_JOIN_SKEW};
 use diagnosis::outage::RestoreAdvice;
-use model::{ErrorCondition, ErrorKind, Holder, PartitionId, SetId, Subject, level};
+use model::{ErrorCondition, ErrorKind, Holder, PartitionId, Subject, level};
 use proto::v1;
 use tokio::time::{Instant, sleep};
 
@@ -17,11 +17,9 @@ impl Node {
     }
 
     /// Records in `node.json` that this node has peers, so that it is never again treated as a single server, whose
-    /// metadata may be rolled back to a copy. That needs the feature level for membership changes, because older
-    /// releases do not know the field.
+    /// metadata may be rolled back to a copy.
     pub(crate) fn note_peers(&self) {
-        let has_peers = self.directory().peer_set().nodes.len() > 1
-            && self.directory().feature_level() >= level::MEMBERS;
+        let has_peers = self.directory().peer_set().nodes.len() > 1;
         // The field is not needed on a node that was bootstrapped with others, which is never taken for a single
         // server.
         let was_bootstrapped_with_others = self.config.peers.len() > 1;
@@ -98,14 +96,12 @@ impl Node {
             };
             let mut peer =
                 self.peers.membership(&address).map_err(|error| rejected(error.message))?;
-            // An older leader would ignore the set in `Join`, and make this node a voter of set 0.
             let response = match self.learn_tls_requirement(&address).await? {
                 Err(status) => Err(status),
-                Ok(()) if self.set == SetId::FIRST => peer.join(request).await,
-                Ok(()) => peer.join_set(request).await,
+                Ok(()) => peer.join(request).await,
             };
             let Err(status) = response else { return Ok(()) };
-            let error = self.explain_join_failure(&status, sent_at);
+            let error = explain_join_failure(&status, sent_at);
             let is_final = matches!(
                 error.kind,
                 ErrorKind::Invalid | ErrorKind::Unauthenticated | ErrorKind::Denied
@@ -138,7 +134,7 @@ impl Node {
         Err(rejected("no other metadata node is known: specify one with --join".to_owned()))
     }
 
-    /// Asks a node whether its cluster still admits older callers. A leader of an older release calls back before it
+    /// Asks a node whether its cluster still admits older callers. A leader of release 0.5 calls back before it
     /// accepts a join. The inner error is that of the call.
     ///
     /// No node joins without the answer, which it records. So a node that has a replica never guesses, and only such a
@@ -160,25 +156,18 @@ impl Node {
             Err(status) => Ok(Err(status)),
         }
     }
+}
 
-    /// The error of a failed join request, reworded where the receiver's own would mislead.
-    fn explain_join_failure(&self, status: &tonic::Status, sent_at: Instant) -> model::Error {
-        let mut error = proto::from_status(status);
-        // A daemon is denied only the methods that the receiver does not know, here `JoinSet`.
-        if self.set != SetId::FIRST && error.kind == ErrorKind::Denied {
-            error = model::Error::unavailable(
-                "that node's release has no replica sets: upgrade the cluster",
-            );
-        }
-        // The leader cannot distinguish the request's delay from a clock that is behind.
-        if error.condition() == Some(ErrorCondition::JoinClockSkew)
-            && sent_at.elapsed() > MAX_JOIN_SKEW
-        {
-            error.message = format!(
-                "the request took {:.1} s, too long to compare the clocks; trying again",
-                sent_at.elapsed().as_secs_f64()
-            );
-        }
-        error
+/// The error of a failed join request, reworded where the receiver's own would mislead.
+fn explain_join_failure(status: &tonic::Status, sent_at: Instant) -> model::Error {
+    let mut error = proto::from_status(status);
+    // The leader cannot distinguish the request's delay from a clock that is behind.
+    if error.condition() == Some(ErrorCondition::JoinClockSkew) && sent_at.elapsed() > MAX_JOIN_SKEW
+    {
+        error.message = format!(
+            "the request took {:.1} s, too long to compare the clocks; trying again",
+            sent_at.elapsed().as_secs_f64()
+        );
     }
+    error
 }

@@ -1,7 +1,7 @@
-//! Finds the accounts that earlier releases have deleted, for an upgrade or a restore.
+//! Finds the accounts that ACLs and bucket policies name.
 //!
-//! Releases 0.1 and 0.2 kept no trace of such an account, except for the grants to its name. So the scan reads all ACLs
-//! and bucket policies, and each name in them that has no user and no IAM role counts as deleted.
+//! A restore and the conversion of an older store need them: the directory may have no record that such an account was
+//! deleted, and the next owner of its name must not inherit the grants.
 
 use kvstore::Read;
 use model::{AccountName, ContainerId, DocumentKind, Grantee};
@@ -16,10 +16,10 @@ use s3::{
     settings::BucketSettings,
 };
 use serde_json::Value;
-use state::{Command, Failure, read};
+use state::{Failure, read};
 use std::collections::BTreeSet;
 
-/// The number of accounts in a page, and in a command.
+/// The number of accounts in a page.
 const PAGE_ACCOUNTS: u32 = 1000;
 
 /// The names that the scan has found.
@@ -56,13 +56,6 @@ impl GrantScan {
             }
         })
     }
-}
-
-/// The commands that make the directory check each name, and suspend its grants if it has no user and no IAM role.
-pub(crate) fn suspensions(named: Accounts) -> Vec<Command> {
-    let named = Vec::from_iter(named);
-    let batches = named.chunks(PAGE_ACCOUNTS as usize);
-    batches.map(|accounts| Command::SuspendUnusedGrants(accounts.to_vec())).collect()
 }
 
 /// Reads one page of accounts, and returns the marker of the next.
@@ -124,7 +117,7 @@ fn collect_from_containers(
     Ok(next)
 }
 
-/// Searches a policy's JSON, at any depth, for the condition keys by which release 0.2 can name an account.
+/// Searches a policy's JSON, at any depth, for the condition keys that can name an account.
 fn collect_from_conditions(json: &Value, named: &mut Accounts) {
     match json {
         Value::Array(items) => {

@@ -171,15 +171,6 @@ impl NodeCluster {
         for result in results {
             result.unwrap();
         }
-        if self.is_incremental {
-            let node = &leader(&nodes).await;
-            let level = model::level::INCREMENTAL_SNAPSHOTS;
-            let raise = || async move {
-                let command = Command::RaiseFeatureLevel { level };
-                data_partition(&current_leader(node)).propose(node.now(), None, command).await
-            };
-            retry(raise).await;
-        }
         nodes
     }
 }

@@ -4,7 +4,7 @@ use super::harness::{
     NodeCluster, account_count, close_all, create_accounts, leader, purge_log, take_snapshot,
 };
 use crate::{Error, storage::pre_upgrade_copy::copy_if_below};
-use model::level;
+use model::level::{FLOOR, HIGHEST};
 use serde_json::{Map, Value};
 use std::{fs, path::Path};
 
@@ -46,9 +46,9 @@ async fn the_copy_is_unaffected_by_later_writes() {
     let cluster = closed_old_cluster().await;
     let (dir, parent) = (cluster.path(0), cluster.dir.path());
     // An earlier start was interrupted.
-    fs::create_dir_all(parent.join("meta-before-2.tmp/log")).unwrap();
-    let copy = copy_if_below(2, &dir, 0).unwrap().expect("the metadata needs an upgrade");
-    assert_eq!(copy, parent.join("meta-before-2"));
+    fs::create_dir_all(parent.join(format!("meta-before-{FLOOR}.tmp/log"))).unwrap();
+    let copy = copy_if_below(FLOOR, &dir, 0).unwrap().expect("the metadata needs an upgrade");
+    assert_eq!(copy, parent.join(format!("meta-before-{FLOOR}")));
     change_record(&cluster, |record| {
         assert_eq!(record["format"], 2, "release 0.1 rejects this format")
     });
@@ -65,7 +65,7 @@ async fn the_copy_is_unaffected_by_later_writes() {
     cluster.dir_once_closed(0).await;
 
     assert_eq!(
-        copy_if_below(2, &dir, 0).unwrap().as_ref(),
+        copy_if_below(FLOOR, &dir, 0).unwrap().as_ref(),
         Some(&copy),
         "the copy is not made again"
     );
@@ -80,19 +80,19 @@ async fn the_copy_is_unaffected_by_later_writes() {
     cluster.dir_once_closed(0).await;
 
     // A later release keeps only one copy: a new one, of the older release's data.
-    copy_if_below(2, &dir, 0).unwrap().unwrap();
-    copy_if_below(3, &dir, 0).unwrap().unwrap();
-    assert_eq!(names(parent), ["0", "meta-before-3", "newer"]);
+    copy_if_below(FLOOR, &dir, 0).unwrap().unwrap();
+    copy_if_below(HIGHEST, &dir, 0).unwrap().unwrap();
+    assert_eq!(names(parent), ["0", format!("meta-before-{HIGHEST}").as_str(), "newer"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn without_space_for_the_copy_nothing_changes() {
     let cluster = closed_old_cluster().await;
-    let error = copy_if_below(2, &cluster.path(0), u64::MAX).unwrap_err();
+    let error = copy_if_below(FLOOR, &cluster.path(0), u64::MAX).unwrap_err();
     assert!(matches!(error, Error::NoSpaceForCopy { .. }), "{error}");
     assert_eq!(names(cluster.dir.path()), ["0"]);
     assert!(
-        copy_if_below(2, &cluster.path(0), 0).unwrap().is_some(),
+        copy_if_below(FLOOR, &cluster.path(0), 0).unwrap().is_some(),
         "with enough space the copy is made"
     );
 }
@@ -100,15 +100,15 @@ async fn without_space_for_the_copy_nothing_changes() {
 #[tokio::test(flavor = "multi_thread")]
 async fn metadata_of_a_higher_feature_level_is_rejected() {
     let cluster = closed_old_cluster().await;
-    let level = level::HIGHEST + 1;
+    let level = HIGHEST + 1;
     change_record(&cluster, |record| drop(record.insert("level".into(), level.into())));
-    let error = copy_if_below(level::HIGHEST, &cluster.path(0), 0).unwrap_err().to_string();
+    let error = copy_if_below(HIGHEST, &cluster.path(0), 0).unwrap_err().to_string();
     assert!(error.contains(&format!("upgraded to feature level {level}")), "{error}");
 }
 
 #[test]
 fn a_new_data_directory_needs_no_copy() {
     let dir = tempfile::tempdir().unwrap();
-    assert_eq!(copy_if_below(2, &dir.path().join("meta"), 0).unwrap(), None);
+    assert_eq!(copy_if_below(FLOOR, &dir.path().join("meta"), 0).unwrap(), None);
     assert!(names(dir.path()).is_empty());
 }

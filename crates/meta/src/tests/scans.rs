@@ -1,7 +1,7 @@
 //! The scans that precede a command.
 
 use super::{
-    harness::{NodeCluster, close_all, pinned_leader, read_view, wait_for},
+    harness::{NodeCluster, close_all, data_partition, pinned_leader, read_view, wait_for},
     small::fixture::request_id,
 };
 use crate::{OpenStores, PartitionStores, Services};
@@ -80,7 +80,7 @@ async fn each_running_voter_prepares_the_scans_of_a_flush() {
     };
     services.create_container(create, None).await.unwrap();
     for node in &nodes {
-        node.catch_up_data().await.unwrap();
+        node.catch_up(&data_partition(node)).await.unwrap();
     }
     assert!(stores.prepared.lock().is_empty());
 

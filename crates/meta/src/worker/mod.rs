@@ -154,7 +154,8 @@ impl Node {
         workers.tasks
     }
 
-    /// Runs a worker whenever `is_active` returns true and no operator has paused it. Never returns.
+    /// Runs a worker whenever `is_active` returns true and no operator has paused it, but not before the directory is
+    /// converted. Never returns.
     pub async fn run_worker<W: BackgroundTask>(
         self,
         worker: Worker,
@@ -162,6 +163,11 @@ impl Node {
         mut new: impl FnMut() -> W,
     ) {
         let meter = self.workers.register(worker);
+        // This fails only if the directory has stopped, which ends the node.
+        let mut applied = self.directory().watch_applied();
+        if applied.wait_for(|_| self.directory().is_converted()).await.is_err() {
+            return std::future::pending().await;
+        }
         let is_paused = || self.registry.settings().pause(worker, self.time()).is_some();
         let new = || PacedTask { task: new(), node: self.clone(), had_work: true };
         work::run(worker, WorkMeter::clone(&meter), || is_active() && !is_paused(), new).await;
@@ -189,6 +195,11 @@ impl<W: BackgroundTask> BackgroundTask for PacedTask<W> {
             next => Ok(next),
         }
     }
+}
+
+/// Whether this node runs the workers of a partition.
+fn leads(partition: &Partition) -> bool {
+    partition.is_leader() && partition.is_converted()
 }
 
 /// Whether a worker must wait for a recovery, because it would act on outdated metadata.
@@ -226,7 +237,7 @@ impl WorkerTasks {
     ) {
         let leader = PartitionLeader { node: self.node.clone(), partition: partition.clone() };
         let partition = partition.clone();
-        let is_active = move || partition.is_leader() && !waits_for_recovery(worker, &partition);
+        let is_active = move || leads(&partition) && !waits_for_recovery(worker, &partition);
         let work = self.node.clone().run_worker(worker, is_active, move || new(leader.clone()));
         // These two react to failures, and must not wait behind a scan.
         if matches!(worker, Worker::Liveness | Worker::Members) {
@@ -259,7 +270,7 @@ impl WorkerTasks {
         let node = self.node.clone();
         let partition = partition.clone();
         let leader = PartitionLeader { node: node.clone(), partition: partition.clone() };
-        let is_active = move || partition.is_leader();
+        let is_active = move || leads(&partition);
         let new = move || quota_marks::QuotaMarker::new(leader.clone());
         self.spawn_scanning(async move {
             node.wait_until_layout(SetLayout::has_sets).await;
@@ -272,7 +283,7 @@ impl WorkerTasks {
         let leader = PartitionLeader { node: self.node.clone(), partition: partition.clone() };
         let partition = partition.clone();
         let is_active =
-            move || partition.is_leader() && !waits_for_recovery(Worker::Repair, &partition);
+            move || leads(&partition) && !waits_for_recovery(Worker::Repair, &partition);
         let new = move || examination::ExaminationWorker::new(leader.clone());
         self.spawn_scanning(self.node.clone().run_worker(Worker::Comparison, is_active, new));
     }
@@ -282,7 +293,7 @@ impl WorkerTasks {
         let leader = PartitionLeader { node: self.node.clone(), partition: partition.clone() };
         let partition = partition.clone();
         let is_active =
-            move || partition.is_leader() && !waits_for_recovery(Worker::Comparison, &partition);
+            move || leads(&partition) && !waits_for_recovery(Worker::Comparison, &partition);
         let new = move || restarts::RestartWorker::new(leader.clone());
         self.spawn_scanning(self.node.clone().run_worker(Worker::Scrub, is_active, new));
     }

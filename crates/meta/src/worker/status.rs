@@ -75,6 +75,7 @@ impl Node {
             trouble: self
                 .unavailable_reason()
                 .or_else(|| self.space.waiting_write())
+                .or_else(|| self.pending_conversion())
                 .or_else(|| self.stall())
                 .or_else(listing_stall),
             recovering: self.directory().recovery().is_some(),

@@ -17,7 +17,7 @@ use diagnosis::words::format_count;
 use futures::{TryStreamExt, future::try_join_all};
 use model::{
     BlobId, ClusterMap, ContainerId, EncryptionMark, ErrorKind, ListedName, Losses, ObjectEntry,
-    PartitionId, Remains, Slot, Upload, UploadsQuery, Version, level,
+    PartitionId, Remains, Slot, Upload, UploadsQuery, Version,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -133,8 +133,7 @@ async fn note_unreadable(
     map: &ClusterMap,
     histories: &mut [History],
 ) -> Result<(), Error> {
-    let can_ask = client.cluster().cached_features().level >= level::RECOVERY_STEPS
-        && progress.next_step().is_some_and(|step| !step.awaits_search());
+    let can_ask = progress.next_step().is_some_and(|step| !step.awaits_search());
     if !can_ask || histories.is_empty() {
         return Ok(());
     }

@@ -61,12 +61,6 @@ impl History {
         history
     }
 
-    /// The property that makes the next start of a daemon with this role count as the first after a release without a
-    /// history.
-    pub fn unrecorded_mark(role: &str) -> (String, String) {
-        (key(&unrecorded(role)), digest(true))
-    }
-
     /// Whether the properties of the system account show that a start has declared a setting.
     pub fn was_declared(stored: &Properties, setting: &str) -> bool {
         stored.contains_key(&key(setting))
@@ -160,6 +154,8 @@ impl History {
     }
 }
 
+/// The setting by which the conversion of an older store marks the next start of a daemon with this role, as the first
+/// after a release without a history.
 fn unrecorded(role: &str) -> String {
     format!("the unrecorded declarations of a {role}")
 }
@@ -171,4 +167,23 @@ fn key(setting: &str) -> String {
 fn digest(value: impl Serialize) -> String {
     let text = serde_json::json!(value).to_string();
     blake3::hash(text.as_bytes()).to_hex()[..DIGITS].to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_marks_of_a_conversion_hold_for_one_start_of_each_role() {
+        let marks = meta::UNRECORDED_DECLARATION_MARKS;
+        let mut stored =
+            Properties::from(marks.map(|(key, value)| (key.to_owned(), value.to_owned())));
+        for role in ["server", "gateway"] {
+            let history = History::new(stored.clone(), "key", role);
+            assert!(history.assumes_applied(), "{role}");
+            let [(mark, None)] = history.changes()[..] else { panic!("{role} keeps its mark") };
+            stored.remove(mark);
+            assert!(!History::new(stored.clone(), "key", role).assumes_applied(), "{role}");
+        }
+    }
 }

@@ -21,7 +21,7 @@ use crate::failure::chain;
 use anyhow::Result;
 use client::Client;
 use history::History;
-use model::{AccountName, SYSTEM_ACCOUNT, level};
+use model::{AccountName, SYSTEM_ACCOUNT};
 use safeguards::Guarded;
 
 /// One daemon's view of the store.
@@ -74,19 +74,6 @@ impl StartRun {
         let system = if_found(self.client.show_account(&SYSTEM_ACCOUNT.parse()?).await)?;
         let properties = system.map(|account| account.properties).unwrap_or_default();
         Ok(History::new(properties, &self.cluster_key, self.role))
-    }
-
-    /// Marks a single server's store for the next daemon of each role that has declarations, if release 0.3 has run the
-    /// store. Only the feature level shows that, so this must precede the upgrade.
-    pub async fn before_upgrade(client: &Client) -> Result<()> {
-        if client.cluster().features().await?.level != level::IAM {
-            return Ok(());
-        }
-        let system: AccountName = SYSTEM_ACCOUNT.parse()?;
-        client.create_account(&system).await?;
-        let marks = ["server", "gateway"].map(History::unrecorded_mark);
-        let update = client.update_account(&system).set_all(marks.into());
-        Ok(update.await?)
     }
 
     /// Applies all declarations that undo no safeguard, and returns the result. Stops at the first failure.

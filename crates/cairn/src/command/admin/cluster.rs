@@ -12,7 +12,10 @@ use client::{
     Client,
     admin::{Cluster, Levels, NodeId, NodeReport, ReplicaStatus, Warning},
 };
-use diagnosis::{Kind, Leaders, Problem, WaitingStatus, leaders, outage::SetOutage};
+use diagnosis::{
+    Kind, Leaders, Problem, WaitingStatus, leaders,
+    outage::{BELOW_FLOOR_ADVICE, SetOutage},
+};
 use model::{Administrative, ClusterMap, ErrorKind, Liveness, PartitionId, Subject};
 use serde::Serialize;
 use std::time::{Duration, Instant};
@@ -228,15 +231,22 @@ pub(super) fn with_options(text: &str, options: &str) -> String {
     Vec::from_iter(text.split('`').map(complete)).join("`")
 }
 
-/// Raises the level, and returns it. A conflict names a daemon that holds the upgrade back. `first_level` gets the level
-/// before the first attempt, because an attempt can succeed without a response.
+/// Raises the level, and returns it. A conflict names a daemon that holds the upgrade back. `first_levels` gets the
+/// levels before the first attempt, because an attempt can succeed without a response.
 async fn try_upgrade(
     cluster: &Cluster,
     skipped_nodes: &[NodeId],
-    first_level: &mut Option<u32>,
+    first_levels: &mut Option<Levels>,
 ) -> Result<u32, client::Error> {
     let levels = cluster.levels(skipped_nodes).await?;
-    first_level.get_or_insert(levels.current);
+    first_levels.get_or_insert(levels);
+    if is_too_old(levels) {
+        let reason = format!(
+            "the cluster's feature level is too low for a rolling upgrade to this release: \
+             {BELOW_FLOOR_ADVICE}"
+        );
+        return Err(model::Error::new(ErrorKind::Conflict, Subject::Node, reason).into());
+    }
     if levels.known < model::level::HIGHEST {
         let reason =
             "all metadata nodes run an older release: install this one there and restart them";
@@ -248,21 +258,27 @@ async fn try_upgrade(
     Ok(levels.known)
 }
 
+/// Whether only an older release can raise this cluster. Waiting does not help then.
+fn is_too_old(levels: Levels) -> bool {
+    levels.current < model::level::FLOOR && levels.known < model::level::HIGHEST
+}
+
 async fn upgrade(
     cluster: &Cluster,
     skipped_nodes: &[NodeId],
     timeout: Duration,
     output: Output,
 ) -> anyhow::Result<()> {
-    let mut first_level = None;
-    let attempt = async || match try_upgrade(cluster, skipped_nodes, &mut first_level).await {
+    let mut first_levels = None;
+    let attempt = async || match try_upgrade(cluster, skipped_nodes, &mut first_levels).await {
+        Err(error) if first_levels.is_some_and(is_too_old) => Err(error),
         Err(obstacle @ client::Error::Conflict(_)) => Ok(Err(obstacle)),
         outcome => outcome.map(Ok),
     };
     let obstacle =
         |outcome: &Result<u32, client::Error>| outcome.as_ref().err().map(ToString::to_string);
     let to = waiting::poll(timeout, output, attempt, obstacle).await??;
-    let from = first_level.unwrap_or(to);
+    let from = first_levels.map_or(to, |levels| levels.current);
     if from < model::level::TLS_ONLY {
         output.note(
             "note: callers without TLS are refused from now on. If others could read the cluster's \

@@ -7,10 +7,11 @@
 use super::notes::Notes;
 use crate::{
     consensus::raft::{self, MAX_BATCH},
-    storage::grant_scan::{self, Accounts, GrantScan},
+    startup::conversion::commands,
+    storage::grant_scan::{Accounts, GrantScan},
 };
 use kvstore::{Change, Read, Store};
-use model::{ClusterMap, Node, PartitionId, clock::is_future, level};
+use model::{AccountName, ClusterMap, Node, PartitionId, SYSTEM_ACCOUNT, clock::is_future, level};
 use state::{BeginRecovery, Command, Entry, Failure, read};
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -87,7 +88,7 @@ impl StateEditor {
         raft::sequence(self.last_index(), self.commands as usize % MAX_BATCH)
     }
 
-    /// Raises the feature level and begins the recovery in every partition. Returns the cluster map of the source.
+    /// Converts every partition, and begins its recovery. Returns the cluster map of the source.
     pub(super) fn begin_generation(
         &mut self,
         node: &Node,
@@ -102,34 +103,38 @@ impl StateEditor {
             let last_change = source.max(read::status(&*store.snapshot())?.date.as_micros());
             self.ages.insert(*id, Age { source, last_change });
         }
-        if read::status(&*self.directory())?.feature_level < level::SUSPENSIONS {
-            self.suspend_unused_grants(&map)?;
-        }
         // A volume that was newer than the metadata shows that the metadata had once been rolled back.
         let was_rolled_back = !read::newer_volumes(&*self.directory())?.is_empty();
         for id in Vec::from_iter(self.stores.keys().copied()) {
+            // Both come from the partition's log time, which its first command here advances.
             let time = self.unreached_time(id)?;
             let backup_time = self.state_time(id, was_rolled_back)?;
             let begin =
                 BeginRecovery { generation: self.generation, backup_time, node: node.clone() };
-            self.apply_at(id, time, Command::RaiseFeatureLevel { level: level::HIGHEST })?;
+            for command in self.conversion(&map, id)? {
+                self.apply_at(id, time, command)?;
+            }
             self.apply_at(id, time, Command::BeginRecovery(begin))?;
         }
         Ok(map)
     }
 
-    /// Suspends the grants to accounts that have no user and no IAM role. A directory from before the feature level of
-    /// suspensions has not done that yet.
-    fn suspend_unused_grants(&mut self, map: &ClusterMap) -> Result<(), Failure> {
-        let time = self.unreached_time(PartitionId::DIRECTORY)?;
-        let mut named = Accounts::new();
-        for partition in &map.partitions {
-            named.append(&mut self.grantees(partition.id)?);
+    /// The commands that raise a partition to the highest feature level.
+    fn conversion(&self, map: &ClusterMap, id: PartitionId) -> Result<Vec<Command>, Failure> {
+        let level = read::status(&*self.view(id))?.feature_level;
+        if id != PartitionId::DIRECTORY {
+            let system: AccountName = SYSTEM_ACCOUNT.parse()?;
+            let has_system_account = map.slots.partition_of(system.slot()) == id;
+            let system_account = has_system_account.then_some(system);
+            return Ok(commands::for_data_partition(level, system_account, level::HIGHEST));
         }
-        for command in grant_scan::suspensions(named) {
-            self.apply_at(PartitionId::DIRECTORY, time, command)?;
+        let mut grantees = Accounts::new();
+        if commands::needs_grantees(level) {
+            for partition in &map.partitions {
+                grantees.append(&mut self.grantees(partition.id)?);
+            }
         }
-        Ok(())
+        Ok(commands::for_directory(grantees, level::HIGHEST))
     }
 
     /// The time up to which a partition counts as complete. The recovery puts back the objects that were uploaded

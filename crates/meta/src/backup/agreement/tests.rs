@@ -1,5 +1,6 @@
 //! Restores every partition from another moment of a random history.
 
+mod conversion;
 mod history;
 mod rules;
 

@@ -25,20 +25,37 @@ use tokio::{
 impl Partition {
     /// A log index that covers everything acknowledged before the call.
     pub async fn read_index(&self) -> Result<u64, RequestError> {
-        drop(self.linearizable_view().await?);
+        drop(self.view_at_any_level().await?);
         Ok(*self.inner.replica.applied.borrow())
     }
 
     /// Confirms leadership and returns a linearizable view, which includes everything acknowledged before the call.
     pub async fn linearizable_view(&self) -> Result<Box<dyn Read>, RequestError> {
+        self.wait_until_current().await?;
+        self.check_is_converted()?;
+        self.current_view()
+    }
+
+    /// As [`Self::linearizable_view`], also of a partition that is not converted yet.
+    pub async fn view_at_any_level(&self) -> Result<Box<dyn Read>, RequestError> {
+        self.wait_until_current().await?;
+        self.current_view()
+    }
+
+    /// Returns once this replica is known to lead, and has applied everything acknowledged before the call.
+    async fn wait_until_current(&self) -> Result<(), RequestError> {
         if self.is_sole_leader() {
-            return Ok(self.inner.replica.store.snapshot());
+            return Ok(());
         }
         self.check_is_leader()?;
         // The clone counts this read as waiting, for the detection of stalls.
         let _waiting = self.inner.progress.reads.clone();
         self.await_unless_disk_hangs(false, self.confirm_leadership()).await?;
         self.inner.progress.confirmed_reads.fetch_add(1, Ordering::Relaxed);
+        Ok(())
+    }
+
+    fn current_view(&self) -> Result<Box<dyn Read>, RequestError> {
         let view = self.inner.replica.store.snapshot();
         // The partition has left this node meanwhile, so the store may already be cleared.
         if self.is_closed() {
@@ -63,7 +80,7 @@ impl Partition {
         // After the start of a handover, the successor may lead before this replica learns of it.
         let is_handing_over =
             self.inner.handover_at.lock().is_some_and(|at| at.elapsed() < MAX_LEADER_SILENCE);
-        (is_recent && !is_handing_over && !self.is_yielding())
+        (is_recent && !is_handing_over && !self.is_yielding() && self.is_converted())
             .then(|| self.inner.replica.store.snapshot())
     }
 

@@ -42,6 +42,30 @@ impl Partition {
         request: Option<RequestId>,
         command: state::Command,
     ) -> Result<state::CommandResponse, RequestError> {
+        if !self.is_converted() {
+            // A new leader may not have applied the conversion yet. This waits until it has, or else fails.
+            drop(Box::pin(self.linearizable_view()).await?);
+        }
+        self.replicate(clock, lifetime, writer, request, command).await
+    }
+
+    /// Like [`Self::propose`], for the commands that convert the partition.
+    pub async fn propose_conversion(
+        &self,
+        clock: u64,
+        command: state::Command,
+    ) -> Result<state::CommandResponse, RequestError> {
+        self.replicate(clock, None, None, None, command).await
+    }
+
+    async fn replicate(
+        &self,
+        clock: u64,
+        lifetime: Option<u64>,
+        writer: Option<model::Writer>,
+        request: Option<RequestId>,
+        command: state::Command,
+    ) -> Result<state::CommandResponse, RequestError> {
         self.check_is_leader()?;
         self.inner.admission.check_log()?;
         let copies = &self.inner.replica.copies;
@@ -95,7 +119,7 @@ impl Partition {
             Command::SetAdministrative { administrative: Administrative::Out, .. } => {
                 Urgency::IfPossible
             }
-            _ if is_startup_command(command) => Urgency::IfPossible,
+            _ if self.is_startup_command(command) => Urgency::IfPossible,
             _ if copies.is_starting() && (is_directory || !copies.has_members()) => {
                 Urgency::IfPossible
             }
@@ -119,7 +143,7 @@ impl Partition {
         command: state::Command,
     ) -> Result<state::Reply, RequestError> {
         self.inner.admission.check_clock()?;
-        if !is_startup_command(&command) {
+        if !self.is_startup_command(&command) {
             self.inner.space.check().await?;
         }
         let applied_state = &self.inner.replica.applied_state;
@@ -143,16 +167,14 @@ impl Partition {
         let pending = PendingCommand { entry, has_inline_data, parts, reply_to };
         submit(&self.inner.proposals, pending, receiver, |kind| self.timeout_error(kind)).await
     }
-}
 
-/// A node proposes these commands once at startup, and must be able to start and serve reads while it refuses changes.
-fn is_startup_command(command: &state::Command) -> bool {
-    matches!(
-        command,
-        state::Command::RaiseFeatureLevel { .. }
-            | state::Command::SuspendUnusedGrants(_)
-            | state::Command::UpdateNode { .. }
-    )
+    /// Whether a node proposes the command once at startup. It must be able to start and serve reads while it refuses
+    /// changes.
+    fn is_startup_command(&self, command: &state::Command) -> bool {
+        use state::Command;
+        !self.is_converted()
+            || matches!(command, Command::RaiseFeatureLevel { .. } | Command::UpdateNode { .. })
+    }
 }
 
 /// Whether a command of the directory can take a right away.

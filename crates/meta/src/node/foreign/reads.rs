@@ -315,7 +315,7 @@ impl Node {
         });
         // No other node can be elected within the age of a recent view.
         if partition.recent_view().is_none() {
-            timeout(CATCH_UP_TIMEOUT, partition.read_index()).await.ok()?.ok()?;
+            drop(timeout(CATCH_UP_TIMEOUT, partition.linearizable_view()).await.ok()?.ok()?);
         }
         let mut view = PartitionView::of_replica(partition, self.now());
         view.reserved = reserved.unwrap_or_default();

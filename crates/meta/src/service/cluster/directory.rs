@@ -373,13 +373,6 @@ impl Services {
         if ends_older_callers {
             self.node.check_no_older_daemon_calls()?;
         }
-        let introduces_suspensions = partition.id() == PartitionId::DIRECTORY
-            && level >= level::SUSPENSIONS
-            && partition.feature_level() < level::SUSPENSIONS;
-        if introduces_suspensions {
-            partition.check_is_leader()?;
-            self.suspend_grants_of_former_accounts().await?;
-        }
         if level >= level::BOUND_POLICIES {
             self.log_newly_bound_buckets(partition).await?;
         }

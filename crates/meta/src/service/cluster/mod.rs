@@ -3,7 +3,6 @@
 mod activity;
 mod bound_buckets;
 pub(crate) mod directory;
-mod former_accounts;
 mod goal;
 pub(crate) mod lost;
 pub(crate) mod members;

@@ -223,8 +223,7 @@ impl AdmissionRound {
                 }
                 self.absent.extend(absent);
                 self.silent.remove(&peer.address);
-                // Either id may be unknown, which is 0: a response of release 0.1 has none.
-                self.agreed.insert(id.max(peer.id), is_member);
+                self.agreed.insert(id, is_member);
                 self.reached.insert(peer.address);
             }
             PeerVerdict::Rejects(error) => return Err(error),
@@ -366,8 +365,7 @@ fn interpret_exclusion(node: &Node, address: &str, response: v1::AdmitResponse) 
     let id = node.id;
     let nodes = node.former_members.remaining().unwrap_or_else(|| node.peer_set()).nodes;
     // Ignore a responder that this node does not know as a member: it may be a test restore at a member's address.
-    let is_stranger =
-        !nodes.is_empty() && response.id != UNKNOWN_ID && !nodes.contains_key(&response.id);
+    let is_stranger = !nodes.is_empty() && !nodes.contains_key(&response.id);
     if is_stranger {
         return PeerVerdict::Undecided(
             "another node responds there, and does not list this node as a member".to_owned(),

@@ -80,7 +80,7 @@ impl Node {
         }
         // Another node may have been joining at the last stop. The map shows that node once the log is replayed.
         let deadline = Instant::now() + REPLAY_TIMEOUT;
-        while self.directory().linearizable_view().await.is_err() {
+        while self.directory().view_at_any_level().await.is_err() {
             if Instant::now() >= deadline {
                 return Ok(());
             }

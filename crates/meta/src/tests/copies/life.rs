@@ -10,7 +10,7 @@ use disk::{
     Disk,
     testing::{DiskCopy, DiskDevice, Rng},
 };
-use model::{AccountName, Administrative, ErrorKind, Liveness, Properties, level};
+use model::{AccountName, Administrative, ErrorKind, Liveness, Properties};
 use parking_lot::Mutex;
 use state::{Command, CommandResponse, RegisterVolume, read};
 use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
@@ -113,10 +113,6 @@ impl Life {
         }
         self.check_state(&node).await?;
         self.acknowledged = vec![(Instant::now() - self.lag, self.changes.len())];
-        for partition in node.partitions.values().filter(|it| it.feature_level() < level::HIGHEST) {
-            let command = Command::RaiseFeatureLevel { level: level::HIGHEST };
-            partition.propose(node.now(), None, command).await.unwrap();
-        }
         self.disks.lock().iter_mut().for_each(|disk| disk.was_hung = false);
         self.register_disks(&node).await;
         node.await_first_copies().await;

@@ -31,6 +31,25 @@ pub struct Stores {
 }
 
 impl Stores {
+    /// An empty cluster.
+    pub fn at_level(level: u32) -> Self {
+        let new_store = |id| (PartitionId(id), Arc::new(MemoryStore::new()) as Arc<dyn Store>);
+        let stores = (0..=PARTITIONS).map(new_store).collect();
+        let mut new = Self { stores, now: 1_700_000_000_000_000, index: 0 };
+        for id in (0..=PARTITIONS).map(PartitionId) {
+            new.run(id, Command::RaiseFeatureLevel { level }).unwrap();
+        }
+        let init = InitCluster {
+            cluster: ClusterId([1; 16]),
+            nodes: vec![Node { id: NodeId(1), address: "host:1".to_owned() }],
+            partitions: PARTITIONS,
+            policies: vec![Policy::new("FIRST", TWO_COPIES).unwrap()],
+            default_policy: "FIRST".parse().unwrap(),
+        };
+        new.run(DIRECTORY, Command::InitCluster(init)).unwrap();
+        new
+    }
+
     pub fn view(&self, id: PartitionId) -> Box<dyn Read> {
         self.stores[&id].snapshot()
     }
@@ -185,20 +204,7 @@ pub struct History {
 
 impl History {
     pub fn new(seed: u64) -> Self {
-        let new_store = |id| (PartitionId(id), Arc::new(MemoryStore::new()) as Arc<dyn Store>);
-        let stores = (0..=PARTITIONS).map(new_store).collect();
-        let mut live = Stores { stores, now: 1_700_000_000_000_000, index: 0 };
-        for id in (0..=PARTITIONS).map(PartitionId) {
-            live.run(id, Command::RaiseFeatureLevel { level: level::HIGHEST }).unwrap();
-        }
-        let init = InitCluster {
-            cluster: ClusterId([1; 16]),
-            nodes: vec![Node { id: NodeId(1), address: "host:1".to_owned() }],
-            partitions: PARTITIONS,
-            policies: vec![Policy::new("FIRST", TWO_COPIES).unwrap()],
-            default_policy: "FIRST".parse().unwrap(),
-        };
-        live.run(DIRECTORY, Command::InitCluster(init)).unwrap();
+        let mut live = Stores::at_level(level::HIGHEST);
         live.register("disk-1");
         live.register("disk-2");
         let mut history = Self {
