@@ -30,7 +30,7 @@ impl PartitionHandle {
 
     /// Whether packing is possible: this node leads the partition.
     pub fn can_pack(&self) -> bool {
-        self.partition.is_leader()
+        self.partition.is_leader() && self.partition.is_converted()
     }
 
     /// Runs the packer's worker, except while an operator has paused it. Never returns.
