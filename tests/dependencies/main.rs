@@ -5,4 +5,5 @@ mod crates;
 mod debug_forms;
 mod image;
 mod imports;
+mod levels;
 mod modules;
