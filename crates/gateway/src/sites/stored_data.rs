@@ -120,7 +120,8 @@ impl StoredData<'_> {
         {
             return Ok(None);
         }
-        let (mut download, mut hasher) = (object.read([0..])?, blake3::Hasher::new());
+        let (mut download, mut hasher) =
+            (object.read(std::iter::once(0..))?, blake3::Hasher::new());
         while let Some(bytes) = download.try_next().await? {
             hasher.update(&bytes);
         }

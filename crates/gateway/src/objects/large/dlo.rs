@@ -112,7 +112,7 @@ pub async fn resolve_data(
         modified: modified.unwrap_or(object.entry.modified),
         supports_multi_range: false,
         part_ends: Vec::new(),
-        source: Some(source).filter(|_| options.read_data),
+        source: options.read_data.then_some(source),
     })
 }
 

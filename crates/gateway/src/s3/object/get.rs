@@ -74,7 +74,7 @@ pub async fn get(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     }
     let range = match (&part, number) {
         (Some((start, part)), _) => Some(*start..start + part.size),
-        (None, Some(_)) => Some(0..resolved.data.size).filter(|_| !resolved.data.is_open_ended),
+        (None, Some(_)) => (!resolved.data.is_open_ended).then_some(0..resolved.data.size),
         (None, None) => requested_range(call, &resolved.data, &etag)?,
     };
     if let Some(parts) = resolved.object.entry.parts.filter(|_| part.is_some()) {

@@ -54,7 +54,7 @@ impl SessionCall<'_> {
         let request = AccessRequest { which: client::Which::Number(at.version), ..request };
         let allowed = self.call.authorize_request(self.bucket, &request);
         allowed.inspect_err(|_| self.call.gateway.audit_denial())?;
-        let download = object.read([offset..=offset.saturating_add(length - 1)]);
+        let download = object.read(std::iter::once(offset..=offset.saturating_add(length - 1)));
         Ok(Reply::Data(download.map_err(unreadable)?.bytes().await.map_err(unreadable)?.into()))
     }
 

@@ -126,7 +126,7 @@ impl ReplicaWriter<'_> {
         let bytes = match &step.inline {
             Some(bytes) => bytes.clone(),
             None if entry.stored_size() == 0 => SmallBytes(Default::default()),
-            None => SmallBytes(self.open(entry).await?.read([0..])?.bytes().await?),
+            None => SmallBytes(self.open(entry).await?.read(std::iter::once(0..))?.bytes().await?),
         };
         Ok(Data::Inline(encoding, bytes))
     }
@@ -205,7 +205,7 @@ pub fn read(object: &OpenObject, range: Range<u64>) -> Result<ByteStream, SendEr
     if range.is_empty() {
         return Ok(stream::empty().boxed());
     }
-    Ok(object.read([range.start..=range.end - 1])?.map_err(io::Error::other).boxed())
+    Ok(object.read(std::iter::once(range.start..=range.end - 1))?.map_err(io::Error::other).boxed())
 }
 
 fn unreadable(message: &str) -> SendError {
