@@ -24,7 +24,8 @@ const MAX_CONCURRENT_REFRESHES: usize = 8;
 type ContainersByAccount = BTreeMap<AccountName, BTreeSet<ContainerName>>;
 
 impl Client {
-    /// Reports a container's usage to its account, as if it had just been changed. The bucket's webhooks also get the event `storage.container.state`.
+    /// Reports a container's usage to its account, as if it had just been changed. The bucket's webhooks also get
+    /// the event `storage.container.state`.
     #[boxed]
     pub async fn touch_container(
         &self,
