@@ -6,9 +6,12 @@ use crate::{
     startup::conversion::commands,
 };
 use futures::future::join_all;
-use model::{AccountName, ClusterId, ErrorKind, PartitionId, Properties, SYSTEM_ACCOUNT, level};
+use model::{
+    AccountName, ClusterId, ErrorKind, PartitionId, Properties, Role, SYSTEM_ACCOUNT, Versioning,
+    level,
+};
 use openraft::BasicNode;
-use state::{Command, InitCluster, read};
+use state::{Command, CreateContainer, InitCluster, PutUser, read};
 use std::collections::BTreeMap;
 
 const DIRECTORY: PartitionId = PartitionId::DIRECTORY;
@@ -16,6 +19,9 @@ const DATA: PartitionId = PartitionId(1);
 
 /// The last level at which a deleted account left no record, and a start none of its declarations.
 const OLD_LEVEL: u32 = 12;
+
+/// The accounts without a user that the old store's ACLs name.
+const GONE: [&str; 4] = ["gone", "reader", "writer", "keystone"];
 
 fn account(name: &str) -> AccountName {
     name.parse().unwrap()
@@ -61,7 +67,7 @@ async fn start_groups(cluster: &NodeCluster) -> Vec<RunningNode> {
     nodes
 }
 
-/// A store at [`OLD_LEVEL`], with a grant to the deleted account `gone`.
+/// A store at [`OLD_LEVEL`], with grants to [`GONE`] and to the account `has-user`.
 async fn start_old_store(cluster: &NodeCluster) -> Vec<RunningNode> {
     let nodes = start_groups(cluster).await;
     let member =
@@ -82,6 +88,26 @@ async fn start_old_store(cluster: &NodeCluster) -> Vec<RunningNode> {
     let acl = ("swift:x-account-access-control".to_owned(), r#"{"admin":["gone:a"]}"#.to_owned());
     let properties = Properties::from([acl]);
     log(&nodes, DATA, Command::CreateAccount { account: account("grantor"), properties }).await;
+    let acls = [
+        ("swift:x-container-read", ".r:*,reader:u,has-user"),
+        ("swift:x-container-write", "writer,*:keystone:u"),
+    ];
+    let container = CreateContainer {
+        account: account("grantor"),
+        container: "shared".parse().unwrap(),
+        policy: None,
+        versioning: Versioning::Unlimited,
+        quota: None,
+        properties: Properties::from(acls.map(|(key, acl)| (key.to_owned(), acl.to_owned()))),
+    };
+    log(&nodes, DATA, Command::CreateContainer(container)).await;
+    let user = PutUser {
+        name: "has-user:old".parse().unwrap(),
+        role: Some(Role::Reader),
+        key: Some(vec![1; 49].try_into().unwrap()),
+        create: true,
+    };
+    log(&nodes, DIRECTORY, Command::PutUser(user)).await;
     nodes
 }
 
@@ -92,7 +118,10 @@ fn levels(node: &Node) -> Vec<u32> {
 fn assert_converted(node: &Node) {
     assert_eq!(levels(node), [level::FLOOR; 2]);
     let directory = node.directory().local_view();
-    assert!(read::are_grants_suspended(&*directory, &account("gone")).unwrap());
+    for name in GONE.into_iter().chain(["has-user", "unnamed"]) {
+        let is_suspended = read::are_grants_suspended(&*directory, &account(name)).unwrap();
+        assert_eq!(is_suspended, GONE.contains(&name), "{name}");
+    }
     let data = data_partition(node).local_view();
     let system = read::show_account(&*data, &account(SYSTEM_ACCOUNT)).unwrap();
     for (key, value) in UNRECORDED_DECLARATION_MARKS {
@@ -150,7 +179,7 @@ async fn an_older_store_serves_only_once_it_is_converted() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_conversion_goes_on_after_a_stop_at_any_step() {
-    let of_directory = commands::for_directory([account("gone")].into(), level::FLOOR);
+    let of_directory = commands::for_directory(GONE.map(account).into(), level::FLOOR);
     let of_data =
         commands::for_data_partition(OLD_LEVEL, Some(account(SYSTEM_ACCOUNT)), level::FLOOR);
     let mut steps = Vec::from_iter(of_directory.into_iter().map(|command| (DIRECTORY, command)));
