@@ -16,7 +16,9 @@ fn server_keeps_its_objects_over_a_restart_and_the_loss_of_two_volumes() {
     assert_eq!(ready["created"], true);
     assert_eq!(ready["default_policy"], "EC42");
     let store = Store { credentials: ready["credentials"].as_str().unwrap().into() };
-    assert!(server.log().contains("from=1 to="), "{}", server.log());
+    assert_eq!(store.status()["levels"]["current"], model::level::HIGHEST);
+    let log = server.log();
+    assert!(!log.contains("raised to a new level") && !log.contains("converted the"), "{log}");
     store.cli(&["object", "list", "stones"]).assert_error(5, &["no such bucket: stones"]);
     assert!(store.cli(&["bucket", "list"]).ok().stdout.is_empty());
 
