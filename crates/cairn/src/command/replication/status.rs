@@ -26,7 +26,7 @@ pub async fn list(
     let all = client.list_replications((!lists_cluster).then_some(account)).await?;
     let sources = all.sources.iter().map(StatusView::of_source);
     let views: Vec<_> = sources.chain(all.replicas.iter().map(StatusView::of_replica)).collect();
-    missing::check_account(client, Some(account).filter(|_| views.is_empty())).await?;
+    missing::check_account(client, views.is_empty().then_some(account)).await?;
     output.list(&views, StatusView::table)?;
     if session::is_operator(client) {
         let number = (!lists_cluster).then(|| model::AccountNumber::of(account));
