@@ -104,7 +104,10 @@ fn lost_metadata_is_reported_and_recovery_salvages_what_a_key_opens() {
         let (account, container, object) = names("found", name);
         let opened = scene.run(client.get_object(&account, &container, &object).open()).unwrap();
         let key = customer.open(opened.object().encryption.as_ref().unwrap()).unwrap();
-        assert!(scene.run(opened.with_key(key).read([0..]).unwrap().bytes()).unwrap() == clear);
+        assert!(
+            scene.run(opened.with_key(key).read(std::iter::once(0..)).unwrap().bytes()).unwrap()
+                == clear
+        );
     }
     for layout in ["packed", "chunks", "parts"] {
         let name = json!(format!("default/c/sealed-{layout}"));

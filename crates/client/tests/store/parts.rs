@@ -56,7 +56,7 @@ async fn no_call_stops_at_the_first_page_of_parts() {
     assert_eq!((located.object.extents().len(), located.chunks[1024].extent), (1025, 1024));
     let opened = stones.get_object(&o).open().await.unwrap();
     stones.put_object(&o, "another version").await.unwrap();
-    assert_eq!(opened.read([0..]).unwrap().bytes().await.unwrap(), data);
+    assert_eq!(opened.read(std::iter::once(0..)).unwrap().bytes().await.unwrap(), data);
     cluster.stop().await;
 }
 

@@ -56,7 +56,7 @@ async fn downloads_continue_through_two_conversions() {
             stones.put_object(&o, data.clone()).await.unwrap();
         }
         let opened = user.get_object(&o).open().await.unwrap();
-        let (mut download, mut read) = (opened.read([0..]).unwrap(), Vec::new());
+        let (mut download, mut read) = (opened.read(std::iter::once(0..)).unwrap(), Vec::new());
         for (offset, policy) in [(1, "TWOCOPIES"), (2_500_000, "COPIES")] {
             while read.len() < offset {
                 read.extend_from_slice(&download.try_next().await.unwrap().unwrap());
@@ -81,7 +81,7 @@ async fn a_download_continues_within_a_metachunk_but_not_with_other_bytes() {
     let mut bytes = std::fs::read(&old_chunk).unwrap();
     bytes[200_000] ^= 1;
     std::fs::write(old_chunk, bytes).unwrap();
-    let download = opened.read([0..]).unwrap();
+    let download = opened.read(std::iter::once(0..)).unwrap();
     let damages = download.damages();
     assert!(download.bytes().await.unwrap() == data);
     assert_eq!(damages.list(), []);
@@ -89,7 +89,10 @@ async fn a_download_continues_within_a_metachunk_but_not_with_other_bytes() {
     // The version gets its old size again. A range has no hash that would reveal the new bytes.
     stones.truncate_object(&o, 1 << 18).await.unwrap();
     stones.append_object(&o, vec![0; data.len() - (1 << 18)]).await.unwrap();
-    assert!(matches!(opened.read([1..]).unwrap().bytes().await, Err(Error::Unavailable(_))));
+    assert!(matches!(
+        opened.read(std::iter::once(1..)).unwrap().bytes().await,
+        Err(Error::Unavailable(_))
+    ));
     cluster.stop().await;
 }
 
