@@ -291,7 +291,7 @@ impl WorkloadClient {
         let mut rng = self.rng.lock();
         // Only the two ends are random, to save time. Offsets in between show if bytes are shifted.
         let mut data = vec![rng.next() as u8; bytes as usize];
-        for (offset, block) in (0u32..).step_by(256).zip(data.chunks_exact_mut(256)) {
+        for (offset, block) in (0u32..).step_by(256).zip(data.as_chunks_mut::<256>().0) {
             block[..4].copy_from_slice(&offset.to_le_bytes());
         }
         let ends = data.len().min(24);
