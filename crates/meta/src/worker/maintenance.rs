@@ -46,8 +46,8 @@ pub async fn run(node: Node) {
     let mut synced_index_sum = 0;
     let is_new = node.is_bootstrapping();
     let round = node.config.step_interval * STEPS_PER_ROUND;
-    let checks_per_round = (round.as_millis() / CHECK_INTERVAL.as_millis()).max(1) as u32;
-    for check in 0u32.. {
+    let checks_per_round = (round.as_millis() / CHECK_INTERVAL.as_millis()).max(1) as u64;
+    for check in 0..=u64::MAX {
         node.pause(CHECK_INTERVAL).await;
         let log_index_sum = node.log_index_sum();
         let has_unsynced_changes = log_index_sum != synced_index_sum;

@@ -301,6 +301,7 @@ fn item_results(response: &dyn Any) -> Vec<Result<Option<u64>, &v1::Failure>> {
 }
 
 /// What a request changes, if that is not an account, a bucket or an object.
+#[expect(clippy::question_mark, reason = "the macro expands all arms alike")]
 fn target(request: &dyn Any) -> Option<String> {
     let identity = |name: &Option<v1::IdentityName>| {
         let name = IdentityName::try_from(name.clone()?).ok()?;
