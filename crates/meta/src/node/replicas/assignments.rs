@@ -12,7 +12,7 @@ use crate::{
     storage::replica_record::{ReplicaRecord, ReplicaState},
 };
 use boxed::boxed;
-use model::{Assignment, PartitionId, SetId, SetLayout, level};
+use model::{Assignment, PartitionId, SetId, SetLayout};
 use std::{
     sync::{Arc, Weak, atomic::Ordering},
     time::Duration,
@@ -82,11 +82,8 @@ impl Node {
         tokio::spawn(follow_directory(Arc::downgrade(&self.inner), applied));
     }
 
-    /// `None` if the directory is not converted yet, or is half filled from a snapshot.
+    /// `None` if the directory is empty, or half filled from a snapshot.
     fn applied_layout(&self) -> Result<Option<SetLayout>, state::Failure> {
-        if self.directory().feature_level() < level::FLOOR {
-            return Ok(None);
-        }
         let view = self.directory().local_view();
         if applied_sequence(&*view).is_none() {
             return Ok(None);
