@@ -1,7 +1,7 @@
 //! Changes during a rewind of one key.
 
 use crate::cluster::{StoreFixture, account, container, object, stones};
-use cairn_client::Versioning;
+use cairn_client::{DescriptionChanges, Versioning};
 use model::{AccessKeyId, Protocol};
 use std::sync::Arc;
 use tokio::sync::Notify;
@@ -40,7 +40,9 @@ async fn changes_between_the_listing_and_the_writes_are_reported() {
         () = listed.notified() => {}
         report = &mut rewind => panic!("the rewind did not pause: {report:?}"),
     }
-    leaked.set_object_metadata(&object("edited"), Default::default()).await.unwrap();
+    let tags = Some([("by".to_owned(), "leaked".to_owned())].into());
+    let new_tags = DescriptionChanges { tags, ..Default::default() };
+    leaked.set_object_metadata(&object("edited"), new_tags).await.unwrap();
     leaked.put_object(&object("overwritten"), "bad").await.unwrap();
     good.set_object_metadata(&object("z39"), Default::default()).await.unwrap();
 
