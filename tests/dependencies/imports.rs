@@ -81,7 +81,11 @@ impl Scanner {
             let is_use = follows("use");
             let uses_child = is_use && self.mentions.contains_key(&child(module, first));
             let continues_path = index > 1 && after_colons(&tokens[index - 2..]).is_some();
-            if continues_path || !(first == "crate" || first == "super" || uses_child) {
+            // `$crate` in an exported macro is a path for the crates that expand it.
+            if continues_path
+                || follows("$")
+                || !(first == "crate" || first == "super" || uses_child)
+            {
                 continue;
             }
             for (path, name) in read_paths(&tokens[index..], module.to_vec()) {

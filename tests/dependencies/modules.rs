@@ -21,7 +21,7 @@ const LAYERS: [(&str, &str); 4] = [
     (
         "meta",
         "config < error < seams < storage < peers < consensus < node < startup < backup < worker \
-         < service < packs",
+         < service < packs upkeep",
     ),
     (
         "chunk",

@@ -19,9 +19,10 @@
 //! | `node` | a node's replicas and shared state, the cluster map, and calls to chunk servers |
 //! | `startup` | bootstrap, joining, admission, the address check, and the conversion of older stores |
 //! | [`backup`] | backup and restore |
-//! | `worker` | background work, and the status reports on it |
+//! | `worker` | the background work that writes and the node itself need, and the status reports |
 //! | `service` | the gRPC services |
 //! | [`packs`] | the interface to the packer of small objects |
+//! | [`upkeep`] | the interface to the crate of repairs, checks and recoveries |
 #![forbid(unsafe_code)]
 
 pub mod backup;
@@ -37,6 +38,7 @@ mod startup;
 mod storage;
 #[cfg(test)]
 mod tests;
+pub mod upkeep;
 mod worker;
 
 /// Copies of a single server's metadata on its data disks.

@@ -98,7 +98,9 @@ impl Recorder for FilteredRecorder {
     }
 
     fn register_gauge(&self, key: &Key, metadata: &Metadata<'_>) -> Gauge {
-        if metadata.target().starts_with("meta::") && !NODE_GAUGES.read().contains(key.name()) {
+        let is_of_node =
+            matches!(metadata.target().split("::").next(), Some("meta" | "meta_upkeep"));
+        if is_of_node && !NODE_GAUGES.read().contains(key.name()) {
             NODE_GAUGES.write().insert(key.name().to_owned());
         }
         if self.hides(key) { Gauge::noop() } else { self.inner.register_gauge(key, metadata) }

@@ -15,7 +15,7 @@ use crate::{config::MetaSettings, failure::usage, output::Output};
 use anyhow::Context;
 use client::Client;
 use disk::OsDisk;
-use meta::{FjallStores, Node, Seams, Services};
+use meta::{FjallStores, Node, Seams};
 use model::SetId;
 use std::{
     sync::Arc,
@@ -57,7 +57,7 @@ pub async fn run(mut config: MetaSettings, output: Output) -> anyhow::Result<()>
     node.set_awaits_volumes(node.is_bootstrapping());
     let packing = PackerTask::start(&node, client.clone(), config.metadata.packer());
 
-    let routes = Services::routes(node.clone());
+    let routes = upkeep::routes(node.clone());
     let app = App::new(node.gate(), routes, None, health(&node), None)
         .with_call_memory(crate::config::call_memory())
         .with_warnings(warnings(&node));
@@ -98,7 +98,7 @@ pub fn spawn_workers(node: &Node, client: Client, stop: &StopSignal) -> JoinHand
     let (node, stopped) = (node.clone(), stop.wait());
     tokio::spawn(async move {
         tokio::select! {
-            () = node.run(stopped) => {}
+            () = upkeep::run(&node, stopped) => {}
             () = node.removed() => {}
             () = Box::pin(backups::run(node.clone(), client)) => {}
         }

@@ -26,7 +26,7 @@ use crate::{
     output::Output,
     secret::ShareKeeper,
 };
-use ::meta::{Node, Services, copies::RunningCopies};
+use ::meta::{Node, copies::RunningCopies};
 use anyhow::Context;
 use chunk::{ChunkServer, DirectoryConnection};
 use client::{Client, Credentials};
@@ -140,7 +140,7 @@ pub async fn run(
     let copier = node.map(|node| node.start_copies(copy_settings)).transpose()?;
 
     let pool = HttpPool::new(shared_connector.clone(), &key);
-    let routes = node.cloned().map_or_else(Routes::default, Services::routes);
+    let routes = node.cloned().map_or_else(Routes::default, upkeep::routes);
     let routes = routes.add_service(server.grpc_service(pool.clone()));
     let handler = server.http_handler(keys.capabilities.clone()).with_memory(memory);
     let handler = Arc::new(transport::Relay { handler, pool });

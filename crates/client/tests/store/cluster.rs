@@ -14,7 +14,7 @@ use chunk::{
 };
 use futures::FutureExt;
 use kvstore::{MemoryStore, Store};
-use meta::{Node, OpenStores, PartitionStores, Services};
+use meta::{Node, OpenStores, PartitionStores};
 use model::{ChunkName, ClusterId, Error, Policy, Role, SmallObjects, UserKey, UserName};
 use parking_lot::Mutex;
 use proto::v1::{self, directory_client::DirectoryClient, metadata_client::MetadataClient};
@@ -189,7 +189,7 @@ impl StoreFixture {
         let server = open_volumes(dir.path(), &address, disk.clone()).await;
 
         let pool = transport::HttpPool::new(connector.clone(), &key);
-        let routes = Services::routes(node.clone()).add_service(server.grpc_service(pool));
+        let routes = upkeep::routes(node.clone()).add_service(server.grpc_service(pool));
         let handler = Arc::new(server.http_handler(keys.capabilities));
         let app = App::new(node.gate(), routes, Some(handler), Arc::new(|| Ok(())), None);
         let app = app.with_tls(&secret(), transport::OlderCallers::refused()).unwrap();
@@ -199,7 +199,7 @@ impl StoreFixture {
         let serving = transport::serve(listener, app, on_stop(), Duration::ZERO);
         let mut work = vec![tokio::spawn(serving)];
         let (running, until) = (node.clone(), on_stop());
-        work.push(tokio::spawn(async move { running.run(until).await }));
+        work.push(tokio::spawn(async move { upkeep::run(&running, until).await }));
         node.bootstrap().await.unwrap();
         wait_for("a leader for every partition", || node.ready().is_ok()).await;
 

@@ -61,7 +61,8 @@ impl Node {
     }
 
     /// Records an operator's request for a backup.
-    pub(crate) async fn request_backup(&self) -> Result<(), RequestError> {
+    #[boxed]
+    pub async fn request_backup(&self) -> Result<(), RequestError> {
         // Confirm leadership, so that the local reads below are up to date.
         drop(self.directory().linearizable_view().await?);
         if self.directory().recovery().is_some() {

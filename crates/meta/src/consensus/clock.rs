@@ -28,7 +28,7 @@ impl Partition {
     }
 
     /// As [`Self::clock_jump`], even if the clock is trusted.
-    pub(crate) fn recent_clock_jump(&self, clock: u64) -> Option<u64> {
+    pub fn recent_clock_jump(&self, clock: u64) -> Option<u64> {
         let jump = match self.log_clock().clock_jump(clock) {
             Some(jump) => jump,
             // The log may have a jump from before this process started.
@@ -38,7 +38,7 @@ impl Partition {
     }
 
     /// The unconfirmed steps of the node's `clock`, with a jump that is not in the log yet.
-    pub(crate) fn clock_steps(&self, clock: u64) -> Result<ClockSteps, state::Failure> {
+    pub fn clock_steps(&self, clock: u64) -> Result<ClockSteps, state::Failure> {
         if self.trusts_clock() {
             return Ok(ClockSteps::default());
         }

@@ -2,6 +2,7 @@
 
 use super::{Node, registry::sleep::SleepStates};
 use crate::peers::connections::PeerConnection;
+use boxed::boxed;
 use futures::future::join_all;
 use model::{BlobId, ChunkName, ClusterMap, Error, ErrorKind, Liveness, Volume, VolumeId};
 use proto::v1::{self, verify_chunk_response::Verdict, volumes_client::VolumesClient};
@@ -36,7 +37,7 @@ pub enum VerifyResult {
 
 impl Node {
     /// Makes a call to the server of a volume.
-    pub(crate) async fn call_volume<T, F>(
+    pub async fn call_volume<T, F>(
         &self,
         volume: &Volume,
         call: impl FnOnce(VolumesClient<PeerConnection>) -> F,
@@ -50,7 +51,8 @@ impl Node {
     }
 
     /// Asks a chunk's server to verify it. An unreachable server implies nothing about the chunk.
-    pub(crate) async fn verify_chunk(
+    #[boxed]
+    pub async fn verify_chunk(
         &self,
         volume: &Volume,
         chunk: ChunkName,
@@ -78,11 +80,8 @@ impl Node {
     }
 
     /// Returns the chunks that are missing, or whose footers are unreadable. Each costs the chunk server one short read.
-    pub(crate) async fn check_footers(
-        &self,
-        volume: &Volume,
-        chunks: Vec<ChunkName>,
-    ) -> Vec<ChunkName> {
+    #[boxed]
+    pub async fn check_footers(&self, volume: &Volume, chunks: Vec<ChunkName>) -> Vec<ChunkName> {
         let names = chunks.iter().map(ToString::to_string).collect();
         let request = v1::CheckFootersRequest { volume: volume.id.0, chunks: names };
         let call = |mut server: VolumesClient<PeerConnection>| async move {
@@ -115,7 +114,8 @@ impl Node {
     /// Asks a chunk server to compare a volume's index with its files, unless it has done so after `since`. Returns
     /// true once that check is done, and false while it is running. A check that no caller finds urgent leaves most of
     /// the disk's time to clients.
-    pub(crate) async fn check_files(
+    #[boxed]
+    pub async fn check_files(
         &self,
         volume: &Volume,
         since: Instant,
@@ -131,7 +131,8 @@ impl Node {
 
     /// Probes whether the volumes of all chunk servers work now, because the last heartbeat of a machine that has just
     /// crashed is still fresh. A volume that fails the probe is unconfirmed until its next heartbeat.
-    pub(crate) async fn probe_volumes(&self) -> Result<(), Error> {
+    #[boxed]
+    pub async fn probe_volumes(&self) -> Result<(), Error> {
         let map = self.registry.map()?;
         let mut servers = BTreeMap::<&str, Vec<&Volume>>::new();
         let is_up = |volume: &&Volume| volume.exists() && volume.liveness == Liveness::Up;
@@ -164,7 +165,8 @@ impl Node {
     }
 
     /// Asks the target's server to rebuild a chunk.
-    pub(crate) async fn rebuild_chunk(
+    #[boxed]
+    pub async fn rebuild_chunk(
         &self,
         target: &Volume,
         request: v1::RebuildChunkRequest,
@@ -203,7 +205,7 @@ impl Node {
 }
 
 /// Looks up a volume in the map.
-pub(crate) fn find_volume(map: &ClusterMap, id: VolumeId) -> Result<&Volume, Error> {
+pub fn find_volume(map: &ClusterMap, id: VolumeId) -> Result<&Volume, Error> {
     map.volume(id).ok_or_else(|| unknown_volume(id))
 }
 

@@ -11,7 +11,7 @@ pub(crate) mod groups;
 mod holders;
 mod reads;
 
-pub(crate) use reads::PartitionRead;
+pub use reads::PartitionRead;
 
 use super::Node;
 use crate::{
@@ -39,7 +39,7 @@ pub(crate) struct ForeignPartitions {
 
 /// How current a view must be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Freshness {
+pub enum Freshness {
     /// The state of any one replica, which may be behind.
     Local,
     /// Includes everything that was acknowledged before the call.
@@ -49,11 +49,11 @@ pub(crate) enum Freshness {
 }
 
 /// The state of a partition, at least as far as the requested reads need it.
-pub(crate) struct PartitionView {
-    pub(crate) id: PartitionId,
-    pub(crate) view: Box<dyn Read>,
+pub struct PartitionView {
+    pub id: PartitionId,
+    pub view: Box<dyn Read>,
     /// The log time. A read that takes `now` must get this value.
-    pub(crate) time: LogTime,
+    pub time: LogTime,
     /// The feature level.
     pub(crate) level: u32,
     /// With [`Freshness::Leader`] and [`PartitionRead::Usage`]: what the account's writes in flight may add.
@@ -110,7 +110,7 @@ type Outcomes = BTreeMap<PartitionId, Result<PartitionView, Error>>;
 
 impl Node {
     /// The local replica of a partition, unless that replica is still being copied or has left its group.
-    pub(crate) fn readable(&self, id: PartitionId) -> Option<&Partition> {
+    pub fn readable(&self, id: PartitionId) -> Option<&Partition> {
         let partition = self.partitions.get(&id)?;
         let is_complete =
             !self.has_sets() || id == PartitionId::DIRECTORY || partition.is_serving();
@@ -118,12 +118,12 @@ impl Node {
     }
 
     /// The ids of the cluster's data partitions, on any set.
-    pub(crate) fn data_partition_ids(&self) -> Vec<PartitionId> {
+    pub fn data_partition_ids(&self) -> Vec<PartitionId> {
         (1..=self.config.partitions).map(PartitionId).collect()
     }
 
     /// The partition that stores a slot, on any set.
-    pub(crate) fn partition_id(&self, slot: Slot) -> Result<PartitionId, Error> {
+    pub fn partition_id(&self, slot: Slot) -> Result<PartitionId, Error> {
         Ok(self.registry.logged_map()?.slots.partition_of(slot))
     }
 
@@ -132,7 +132,7 @@ impl Node {
     /// # Errors
     /// *Unavailable* if no holder serves the partition.
     #[boxed]
-    pub(crate) async fn read_partition(
+    pub async fn read_partition(
         &self,
         id: PartitionId,
         reads: &[PartitionRead],
@@ -162,7 +162,7 @@ impl Node {
     /// [`Self::read_partition`] for each data partition, in the order of their ids. Calls each other set once, or
     /// each leader.
     #[boxed]
-    pub(crate) async fn read_each(
+    pub async fn read_each(
         &self,
         reads: &[PartitionRead],
         freshness: Freshness,
@@ -197,7 +197,7 @@ impl Node {
     }
 
     /// As [`Self::read_each`], but fails unless every partition can be read.
-    pub(crate) async fn read_all(
+    pub async fn read_all(
         &self,
         reads: &[PartitionRead],
         freshness: Freshness,

@@ -69,7 +69,7 @@ impl Node {
     }
 
     /// Redirects a call to a removed node, so that a client which knows only this address still finds the cluster.
-    pub(crate) fn check_is_member(&self) -> Result<(), RequestError> {
+    pub fn check_is_member(&self) -> Result<(), RequestError> {
         let Some(members) = self.former_members.remaining() else { return Ok(()) };
         // The redirect names a random member, because any one of them may be down.
         let choice = usize::from(u16::from_le_bytes(self.seams.random_bytes()));

@@ -82,14 +82,14 @@ impl std::ops::Deref for Node {
 
 /// The state that all clones of a [`Node`] share. It is public only as the target of `Deref`.
 pub struct NodeState {
-    pub(crate) config: Config,
-    pub(crate) seams: Seams,
+    pub config: Config,
+    pub seams: Seams,
     pub(crate) identity: Mutex<NodeIdentity>,
-    pub(crate) id: NodeId,
-    pub(crate) set: SetId,
-    pub(crate) partitions: replicas::ReplicaTable,
+    pub id: NodeId,
+    pub set: SetId,
+    pub partitions: replicas::ReplicaTable,
     pub(crate) stores: Arc<dyn PartitionStores>,
-    pub(crate) peers: Arc<PeerConnections>,
+    pub peers: Arc<PeerConnections>,
     /// This node's admission state, and its records of its peers.
     pub(crate) admission: Arc<AdmissionState>,
     /// A random number for this run of the node. Disks can be rolled back only between two runs.
@@ -103,29 +103,29 @@ pub struct NodeState {
     is_closing: Arc<AtomicBool>,
     /// The last failed handover to each node, by the node's id.
     failed_handovers: Mutex<BTreeMap<u64, handover::FailedHandover>>,
-    pub(crate) registry: ClusterRegistry,
+    pub registry: ClusterRegistry,
     pub(crate) keys: Keys,
     pub(crate) key_checker: KeyChecker,
     pub(crate) logins: login_throttle::LoginThrottle,
     pub(crate) packs: PackerSlot,
     pub(crate) downloads: ActiveDownloads,
-    pub(crate) repairs: RepairState,
-    pub(crate) workers: WorkerState,
+    pub repairs: RepairState,
+    pub workers: WorkerState,
     /// One permit for each long read, which keeps a core busy.
     pub(crate) long_reads: tokio::sync::Semaphore,
     pub(crate) backlog: InlineBacklog,
     pub(crate) placements: placement_cache::PlacementCache,
     pub(crate) policies: PoliciesInUse,
     pub(crate) ledgers: QuotaLedgers,
-    pub(crate) usage: usage::UsageState,
+    pub usage: usage::UsageState,
     foreign: foreign::ForeignPartitions,
-    pub(crate) reports: reports::Reports,
+    pub reports: reports::Reports,
     activity: activity::NodeActivity,
     /// For each partition, a log time before which no job is due.
     pub(crate) first_due: Mutex<BTreeMap<PartitionId, u64>>,
     pub(crate) wal: Wal,
     pub(crate) space: Arc<SpaceMonitor>,
-    pub(crate) copies: Arc<CopyGate>,
+    pub copies: Arc<CopyGate>,
     /// Takes the errors after which the process must exit.
     pub(crate) fatal: mpsc::UnboundedSender<Error>,
 }
@@ -146,7 +146,7 @@ impl Node {
     }
 
     /// The local replica of a partition.
-    pub(crate) fn partition(&self, id: PartitionId) -> Result<&Partition, model::Error> {
+    pub fn partition(&self, id: PartitionId) -> Result<&Partition, model::Error> {
         self.partitions.get(&id).ok_or_else(|| {
             model::Error::not_found(
                 model::Subject::Partition,
@@ -156,7 +156,7 @@ impl Node {
     }
 
     /// The local replica of the directory.
-    pub(crate) fn directory(&self) -> &Partition {
+    pub fn directory(&self) -> &Partition {
         &self.partitions.directory
     }
 
@@ -166,10 +166,7 @@ impl Node {
     }
 
     /// The partition that stores a container.
-    pub(crate) fn partition_for_container(
-        &self,
-        id: &ContainerId,
-    ) -> Result<&Partition, model::Error> {
+    pub fn partition_for_container(&self, id: &ContainerId) -> Result<&Partition, model::Error> {
         self.partition_for_slot(id.slot())
     }
 
@@ -238,7 +235,7 @@ impl Node {
     }
 
     /// Waits until a local replica has applied everything that was acknowledged before the call.
-    pub(crate) async fn catch_up(&self, partition: &Partition) -> Result<(), model::Error> {
+    pub async fn catch_up(&self, partition: &Partition) -> Result<(), model::Error> {
         self.catch_up_at_any_level(partition).await?;
         partition.check_is_converted()
     }
@@ -265,7 +262,7 @@ impl Node {
     }
 
     /// The replicas of the partitions that keep accounts and containers.
-    pub(crate) fn data_partitions(&self) -> impl Iterator<Item = &Partition> {
+    pub fn data_partitions(&self) -> impl Iterator<Item = &Partition> {
         self.partitions.values().filter(|partition| partition.id() != PartitionId::DIRECTORY)
     }
 

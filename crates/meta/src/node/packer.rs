@@ -8,6 +8,7 @@ pub(crate) mod reencoding;
 
 use super::Node;
 use crate::{consensus::partition::Partition, storage::free_space::SpaceShortage};
+use boxed::boxed;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use model::{
@@ -63,7 +64,7 @@ pub trait PackerBackend: Send + Sync + 'static {
 #[derive(Clone)]
 pub struct PartitionHandle {
     pub(crate) node: Node,
-    pub(crate) partition: Partition,
+    pub partition: Partition,
 }
 
 impl PartitionHandle {
@@ -196,7 +197,8 @@ impl Node {
     }
 
     /// As [`PackerBackend::recover`].
-    pub(crate) async fn recover_pack(
+    #[boxed]
+    pub async fn recover_pack(
         &self,
         partition: &Partition,
         blob: Extent,

@@ -51,11 +51,11 @@ impl LastHeartbeat {
 
 /// The last start of a volume.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct VolumeStart {
-    pub(crate) number: u64,
+pub struct VolumeStart {
+    pub number: u64,
     /// When this node first saw the start. All partitions request a file check no older than this time, so they share
     /// one check.
-    pub(crate) first_seen: Instant,
+    pub first_seen: Instant,
 }
 
 /// The cluster map and the volumes' latest reports.
@@ -67,7 +67,7 @@ pub struct ClusterRegistry {
     /// Percentage of each volume that is reserved for repairs.
     repair_reserve_percent: u8,
     slow: Mutex<slow::SlowVolumes>,
-    pub(crate) sleep: sleep::SleepStates,
+    pub sleep: sleep::SleepStates,
     logged_map_cache: DirectoryCache<MapAndGoals>,
     settings: DirectoryCache<Arc<WorkerSettings>>,
     fences: DirectoryCache<Arc<Vec<AccountMirror>>>,

@@ -20,7 +20,7 @@ use tokio::sync::{Mutex, watch};
 
 /// A node's open replicas. A look-up takes no lock and returns a reference, so no entry can ever be removed: the handle
 /// of a closed replica stays in the table, and look-ups skip it.
-pub(crate) struct ReplicaTable {
+pub struct ReplicaTable {
     pub(super) directory: Partition,
     /// By partition number.
     slots: Vec<ReplicaSlot>,
@@ -78,7 +78,7 @@ impl ReplicaTable {
     }
 
     /// The open replicas, by ascending id.
-    pub(crate) fn values(&self) -> impl Iterator<Item = &Partition> + Clone + Send {
+    pub fn values(&self) -> impl Iterator<Item = &Partition> + Clone + Send {
         self.slots.iter().filter_map(ReplicaSlot::open_replica)
     }
 
@@ -110,7 +110,7 @@ impl Node {
 
     /// Whether the cluster has several replica sets, or a partition has moved to or from this node. The answer may lag
     /// behind the directory, but while it is false this node has a replica of every partition.
-    pub(crate) fn has_sets(&self) -> bool {
+    pub fn has_sets(&self) -> bool {
         self.partitions.has_sets.load(Ordering::Acquire)
     }
 }

@@ -11,11 +11,11 @@ use tokio::time::Instant;
 
 /// The reports that a node holds.
 #[derive(Default)]
-pub(crate) struct Reports {
-    pub(crate) gateways: gateways::GatewayStatuses,
-    pub(crate) links: links::LinkReports,
-    pub(crate) remotes: remotes::RemoteReports,
-    pub(crate) vaults: vaults::VaultReports,
+pub struct Reports {
+    pub gateways: gateways::GatewayStatuses,
+    pub links: links::LinkReports,
+    pub remotes: remotes::RemoteReports,
+    pub vaults: vaults::VaultReports,
 }
 
 /// The last report for each key, with the time of its arrival. A report counts for `SECONDS`.

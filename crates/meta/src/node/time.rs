@@ -12,12 +12,12 @@ use transport::{Claims, KeyClaim};
 
 impl Node {
     /// The clock, in microseconds since 1970.
-    pub(crate) fn now(&self) -> u64 {
+    pub fn now(&self) -> u64 {
         (self.seams.clock)()
     }
 
     /// The clock's reading as a [`Date`].
-    pub(crate) fn date(&self) -> Date {
+    pub fn date(&self) -> Date {
         Date::from_micros(self.now())
     }
 
@@ -33,18 +33,18 @@ impl Node {
     }
 
     /// The cluster's time, or this node's clock while that is not known.
-    pub(crate) fn time(&self) -> u64 {
+    pub fn time(&self) -> u64 {
         self.cluster_time().unwrap_or_else(|| self.now())
     }
 
     /// The clock by which this node reports whether a version is under an object lock: the cluster's time. Only the
     /// state machine decides whether a lock stops a command.
-    pub(crate) fn lock_clock(&self) -> LockClock {
+    pub fn lock_clock(&self) -> LockClock {
         LockClock::without_jumps(Date::from_micros(self.time()))
     }
 
     /// The most microseconds by which the log time of any partition is ahead of the cluster's time.
-    pub(crate) fn log_time_ahead(&self) -> u64 {
+    pub fn log_time_ahead(&self) -> u64 {
         self.local_log_time_ahead().max(self.foreign_log_time_ahead())
     }
 
@@ -95,7 +95,7 @@ impl Node {
     ///
     /// # Errors
     /// This node's clock is skewed.
-    pub(crate) fn mint_time(&self, log_time: LogTime) -> Result<LogTime, model::Error> {
+    pub fn mint_time(&self, log_time: LogTime) -> Result<LogTime, model::Error> {
         self.admission.check_clock()?;
         Ok(log_time.max(LogTime::from_micros(self.now())))
     }

@@ -7,15 +7,15 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 #[derive(Default)]
-pub(crate) struct UsageState {
+pub struct UsageState {
     /// The state of the measurement of the used space. The report's other fields are not kept up to date.
-    pub(crate) report: Mutex<SpaceReport>,
+    pub report: Mutex<SpaceReport>,
     /// Notified once each time that `report.measuring` is set.
-    pub(crate) requested: Notify,
+    pub requested: Notify,
     /// The history of the used space, oldest first.
-    pub(crate) samples: Mutex<Vec<SpaceSample>>,
+    pub samples: Mutex<Vec<SpaceSample>>,
     /// The text that [`Node::usage_metrics`] returns.
-    pub(crate) gauges: Mutex<String>,
+    pub gauges: Mutex<String>,
 }
 
 impl Node {

@@ -1,4 +1,4 @@
-//! Serves every RPC of a metadata node, except those between peers. Each call is checked, measured, and passed to the
+//! Serves the RPCs of a metadata node, except those between peers and those of the crate `upkeep`. Each call is checked, measured, and passed to the
 //! handler that has the RPC's name. The `Supervisor` has already run for the calls that the gate sent to it.
 //!
 //! The *gate* authenticates each call, and the `Supervisor` authorizes and audits it. A *scan pool* has threads of its
@@ -10,24 +10,19 @@ use super::{
         access_keys::restricted_to,
         caller::{denied_items, extensions},
         check::asker,
-        rights::{admit, calling_user, creator, highest_right, is_daemon, right_to_see},
+        rights::{calling_user, creator, highest_right, is_daemon, right_to_see},
         tokens::is_plaintext,
         users::supervised_call,
     },
-    cluster::recovery::BackupStream,
-    error_status,
     objects::{archive::writer, quota::quota_account},
-    release::check_release,
 };
-use crate::storage::scan_pool::{self, tenant_of};
 use metrics::{Counter, Histogram};
-use proto::{ResourceNames, v1::*};
+use proto::v1::*;
 use std::{sync::OnceLock, time::Duration};
-use tonic::{Request, Response, Status};
 
 /// The metric handles of one method: a look-up by labels costs more than the update. A daemon installs its recorder
 /// before it serves calls.
-struct CallMetrics {
+pub struct CallMetrics {
     call: &'static str,
     seconds: OnceLock<Histogram>,
     ok: OnceLock<Counter>,
@@ -35,11 +30,11 @@ struct CallMetrics {
 }
 
 impl CallMetrics {
-    const fn new(call: &'static str) -> Self {
+    pub const fn new(call: &'static str) -> Self {
         Self { call, seconds: OnceLock::new(), ok: OnceLock::new(), refused: OnceLock::new() }
     }
 
-    fn record(&self, duration: Duration, is_ok: bool) {
+    pub fn record(&self, duration: Duration, is_ok: bool) {
         let call = self.call;
         let seconds = || metrics::histogram!("cairn_metadata_seconds", "call" => call);
         self.seconds.get_or_init(seconds).record(duration);
@@ -52,61 +47,88 @@ impl CallMetrics {
 }
 
 /// Awaits a handler. The handler of a call that is marked `#[scans]` or `#[lists]` runs in a scan pool.
+#[doc(hidden)]
+#[macro_export]
 macro_rules! run_handler {
     ($message:ident, $handler:expr) => {
         $handler.await
     };
     ($message:ident, $handler:expr, scans) => {
-        scan_pool::run_scan(
-            ResourceNames::account(&$message).map(|_| tenant_of(&$message)),
+        $crate::upkeep::run_scan(
+            proto::ResourceNames::account(&$message).map(|_| $crate::upkeep::tenant_of(&$message)),
             Box::pin(async move { $handler.await }),
         )
         .await
         .unwrap_or_else(|error| Err(error.into()))
     };
     ($message:ident, $handler:expr, lists) => {
-        scan_pool::run_listing(tenant_of(&$message), Box::pin(async move { $handler.await }))
-            .await
-            .unwrap_or_else(|error| Err(error.into()))
+        $crate::upkeep::run_listing(
+            $crate::upkeep::tenant_of(&$message),
+            Box::pin(async move { $handler.await }),
+        )
+        .await
+        .unwrap_or_else(|error| Err(error.into()))
     };
 }
 
-/// Implements a service. Each line has the form `#[mark] method: Request => Response with fact, fact;`, where the mark
-/// and the facts are optional.
+/// The handler of a call: a method of `Services`, or a function in the module that the call's line names.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! handler {
+    ($name:ident) => {
+        $crate::Services::$name
+    };
+    ($name:ident, $module:ident) => {
+        $module::$name
+    };
+}
+
+/// Implements a service for a type that is `AsRef<Services>`. Each line has the form
+/// `#[mark] method in module: Request => Response with fact, fact;`, where the mark, the module and the facts are
+/// optional.
 ///
 /// A *fact* is a function that reads something from the request's headers or extensions, such as `is_daemon`. The
-/// handler `Services::method` gets the message, and then the result of each fact.
+/// handler, `Services::method` or `module::method`, gets the services, the message, and then the result of each fact.
 ///
 /// Each call that reads a range of keys beyond one object must be marked: with `#[lists]` if it proposes no command and
 /// takes no lock or permit, and otherwise with `#[scans]`. The scans of a command need no mark: see `scan_ahead`.
+#[macro_export]
 macro_rules! calls {
-    ($service:path: $($(#[$mark:ident])? $name:ident: $request:ident => $response:ident $(with $($fact:ident),+)?;)*) => {
+    ($server:ident, $service:path: $($(#[$mark:ident])? $name:ident $(in $module:ident)?: $request:ident => $response:ident $(with $($fact:ident),+)?;)*) => {
         #[tonic::async_trait]
-        impl $service for Services {
+        impl $service for $server {
             $(
                 async fn $name(
                     &self,
-                    request: Request<$request>,
-                ) -> Result<Response<$response>, Status> {
+                    request: tonic::Request<$request>,
+                ) -> Result<tonic::Response<$response>, tonic::Status> {
+                    use $crate::upkeep::{CallMetrics, admit, check_release, error_status};
                     let started = tokio::time::Instant::now();
-                    self.node.check_is_member().map_err(error_status)?;
-                    let services = self.for_call(&request);
+                    let services: &$crate::Services = self.as_ref();
+                    services.node.check_is_member().map_err(error_status)?;
+                    let services = services.for_call(&request);
                     check_release(&request).map_err(error_status)?;
                     $($(let $fact = $fact(&request);)+)?
                     let message = admit(request).map_err(error_status)?;
                     let handler = services.clone();
-                    let result = run_handler!(message, Services::$name(&handler, message $($(, $fact)+)?) $(, $mark)?);
+                    let result = $crate::run_handler!(message, $crate::handler!($name $(, $module)?)(&handler, message $($(, $fact)+)?) $(, $mark)?);
                     static METRICS: CallMetrics = CallMetrics::new(stringify!($name));
                     METRICS.record(started.elapsed(), result.is_ok());
-                    result.map(Response::new).map_err(|error| services.with_clock(error_status(error)))
+                    result.map(tonic::Response::new).map_err(|error| services.with_clock(error_status(error)))
                 }
             )*
         }
     };
 }
 
+impl AsRef<Self> for Services {
+    fn as_ref(&self) -> &Self {
+        self
+    }
+}
+
 calls! {
-    metadata_server::Metadata:
+    Services, metadata_server::Metadata:
     create_account: CreateAccountRequest => CreatedResponse;
     show_account: AccountRequest => Account with right_to_see;
     update_account: UpdateAccountRequest => Empty with highest_right;
@@ -163,7 +185,7 @@ calls! {
 }
 
 calls! {
-    uploads_server::Uploads:
+    Services, uploads_server::Uploads:
     create_upload: CreateUploadRequest => CreateUploadResponse with is_daemon;
     store_part: StorePartRequest => Part with quota_account, is_daemon;
     complete_upload: CompleteUploadRequest => CommitResponse with quota_account, writer;
@@ -174,7 +196,7 @@ calls! {
 }
 
 calls! {
-    buckets_server::Buckets:
+    Services, buckets_server::Buckets:
     claim_bucket: ClaimBucketRequest => Claim;
     show_claim: ShowClaimRequest => ShowClaimResponse;
     release_bucket: ReleaseBucketRequest => Empty;
@@ -189,7 +211,7 @@ calls! {
 }
 
 calls! {
-    replication_server::Replication:
+    Services, replication_server::Replication:
     show_replication: ShowReplicationRequest => Replications;
     #[lists] list_replications: ListReplicationsRequest => Replications;
     set_replication: SetReplicationRequest => StepResponse with highest_right;
@@ -199,7 +221,7 @@ calls! {
 }
 
 calls! {
-    replicas_server::Replicas:
+    Services, replicas_server::Replicas:
     accept_replica: AcceptReplicaRequest => StepResponse with highest_right;
     promote_replica: PromoteReplicaRequest => StepResponse with highest_right;
     open_session: OpenSessionRequest => OpenSessionResponse;
@@ -214,7 +236,7 @@ calls! {
 }
 
 calls! {
-    sites_server::Sites:
+    Services, sites_server::Sites:
     list_sites: ListSitesRequest => SiteRecord;
     set_remote: SetRemoteRequest => Empty;
     set_account_mirror: SetAccountMirrorRequest => SetAccountMirrorResponse;
@@ -231,13 +253,13 @@ calls! {
 }
 
 calls! {
-    data_keys_server::DataKeys:
+    Services, data_keys_server::DataKeys:
     get_data_key: LocateRequest => DataKey with extensions;
     generate_data_key: GenerateDataKeyRequest => StreamKey with extensions;
 }
 
 calls! {
-    users_server::Users:
+    Services, users_server::Users:
     login: LoginRequest => LoginResponse with supervised_call;
     exchange_key_proofs: KeyProofRequest => KeyProofResponse with supervised_call;
     get_login_challenge: Empty => LoginChallenge;
@@ -252,7 +274,7 @@ calls! {
 }
 
 calls! {
-    keys_server::Keys:
+    Services, keys_server::Keys:
     create_access_key: CreateAccessKeyRequest => AccessKey with restricted_to;
     update_access_key: UpdateAccessKeyRequest => Empty with restricted_to;
     delete_access_key: DeleteAccessKeyRequest => Empty with restricted_to;
@@ -267,7 +289,7 @@ calls! {
 }
 
 calls! {
-    iam_server::Iam:
+    Services, iam_server::Iam:
     check_access: CheckAccessRequest => CheckAccessResponse with asker;
     get_identity: IdentityName => IdentityPage;
     #[lists] list_identities: IdentityName => IdentityPage;
@@ -291,7 +313,7 @@ calls! {
 }
 
 calls! {
-    directory_server::Directory:
+    Services, directory_server::Directory:
     get_map: GetMapRequest => ClusterMap;
     register_volume: RegisterVolumeRequest => RegisterVolumeResponse;
     register_volume_kind: RegisterVolumeRequest => RegisterVolumeResponse;
@@ -306,30 +328,7 @@ calls! {
 }
 
 calls! {
-    upkeep_server::Upkeep:
-    get_upkeep: GetUpkeepRequest => UpkeepReport;
-    report_vault: VaultStatus => Empty;
-    report_gateway: GatewayStatus => Empty;
-    report_remotes: ReportRemotesRequest => Empty;
-    report_links: LinkReport => Empty;
-    report_workers: ReportWorkersRequest => ReportWorkersResponse;
-    report_activity: ReportActivityRequest => ActivityResponse;
-    get_activity: GetActivityRequest => ActivityResponse with extensions;
-    get_trace: GetTraceRequest => ActivityResponse with extensions;
-    set_worker: SetWorkerRequest => SetWorkerResponse;
-    set_goal: SetGoalRequest => Empty;
-    set_min_parity: SetMinParityRequest => Empty;
-    confirm_clock: ConfirmClockRequest => Empty;
-    mark_volume: MarkVolumeRequest => Empty;
-    #[scans] list_garbage: ListGarbageRequest => ListGarbageResponse;
-    #[scans] get_usage: GetUsageRequest => UsageReport;
-    #[scans] get_account_usage: GetAccountUsageRequest => UsageReport;
-    get_space: Empty => SpaceReport;
-    measure_space: Empty => SpaceReport;
-}
-
-calls! {
-    membership_server::Membership:
+    Services, membership_server::Membership:
     join: JoinRequest => Empty;
     join_set: JoinRequest => Empty;
     get_members: Empty => MembersReport;
@@ -338,17 +337,4 @@ calls! {
     change_sets: ChangeSetsRequest => SetsReport;
     create_token: CreateTokenRequest => CreateTokenResponse;
     redeem_token: RedeemTokenRequest => RedeemTokenResponse with is_plaintext;
-}
-
-calls! {
-    recoveries_server::Recoveries:
-    backup: Empty => BackupStream;
-    get_recovery: GetRecoveryRequest => GetRecoveryResponse;
-    finish_recovery: FinishRecoveryRequest => Empty;
-    #[scans] claim_recovered: ClaimRecoveredRequest => Empty;
-    record_salvage: RecordSalvageRequest => Empty;
-    #[scans] plan_drop_lost: DropLostRequest => DropLostResponse;
-    #[scans] drop_lost: DropLostRequest => DropLostResponse;
-    #[scans] list_unclaimed: ListUnclaimedRequest => ListUnclaimedResponse;
-    find_deletion: FindDeletionRequest => FindDeletionResponse;
 }

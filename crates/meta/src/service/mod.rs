@@ -3,15 +3,15 @@
 //!
 //! The handlers are in `objects`, `containers`, `auth` and `cluster`. `calls` dispatches to them.
 
-mod auth;
+pub(crate) mod auth;
 mod bulk_commands;
-mod calls;
+pub(crate) mod calls;
 mod cluster;
 mod containers;
 mod expiry;
 mod iam;
 pub(crate) mod objects;
-mod release;
+pub(crate) mod release;
 mod scan_ahead;
 mod sender;
 mod sites;
@@ -29,10 +29,10 @@ use sender::Sender;
 use state::{Command, CommandResponse, PropertyChanges};
 use tonic::{Status, metadata::MetadataValue};
 
-/// Implements all gRPC services of a metadata node. Cheap to clone.
+/// Implements the gRPC services of a metadata node. Cheap to clone.
 #[derive(Clone)]
 pub struct Services {
-    pub(crate) node: Node,
+    pub node: Node,
     /// When the call that this clone serves expires, by the node's clock.
     expires: Option<u64>,
     /// Whether that call accepts a recent view in place of a linearizable one.
@@ -44,7 +44,8 @@ pub struct Services {
 }
 
 impl Services {
-    pub(crate) fn new(node: Node) -> Self {
+    /// The services of a node, outside any call.
+    pub fn new(node: Node) -> Self {
         Self {
             node,
             expires: None,
@@ -54,16 +55,15 @@ impl Services {
         }
     }
 
-    /// The routes of all services of a node.
+    /// The routes of this crate's services. `upkeep::routes` has all services of a node.
     pub fn routes(node: Node) -> tonic::service::Routes {
         use v1::{
             buckets_server::BucketsServer, data_keys_server::DataKeysServer,
             directory_server::DirectoryServer, iam_server::IamServer, keys_server::KeysServer,
             membership_server::MembershipServer, metadata_server::MetadataServer,
-            peer_server::PeerServer, recoveries_server::RecoveriesServer,
-            replicas_server::ReplicasServer, replication_server::ReplicationServer,
-            sites_server::SitesServer, upkeep_server::UpkeepServer, uploads_server::UploadsServer,
-            users_server::UsersServer,
+            peer_server::PeerServer, replicas_server::ReplicasServer,
+            replication_server::ReplicationServer, sites_server::SitesServer,
+            uploads_server::UploadsServer, users_server::UsersServer,
         };
         let services = Self::new(node);
         tonic::service::Routes::new(MetadataServer::new(services.clone()))
@@ -73,13 +73,11 @@ impl Services {
             .add_service(KeysServer::new(services.clone()))
             .add_service(IamServer::new(services.clone()))
             .add_service(DataKeysServer::new(services.clone()))
-            .add_service(UpkeepServer::new(services.clone()))
             .add_service(BucketsServer::new(services.clone()))
             .add_service(ReplicationServer::new(services.clone()))
             .add_service(ReplicasServer::new(services.clone()))
             .add_service(SitesServer::new(services.clone()))
             .add_service(MembershipServer::new(services.clone()))
-            .add_service(RecoveriesServer::new(services.clone()))
             .add_service(
                 PeerServer::new(services)
                     .max_decoding_message_size(cluster::peer::MAX_MESSAGE_BYTES)
@@ -128,7 +126,7 @@ impl Services {
     }
 
     /// Replicates a command in a partition, and returns its result.
-    async fn propose(
+    pub async fn propose(
         &self,
         partition: &Partition,
         request_id: &[u8],
@@ -151,7 +149,7 @@ impl Services {
 }
 
 /// Converts an error to a gRPC status.
-fn error_status(request_error: impl Into<RequestError>) -> Status {
+pub fn error_status(request_error: impl Into<RequestError>) -> Status {
     let (leader, proposed) = match request_error.into() {
         RequestError::Failed(error) => return proto::to_status(&error),
         RequestError::NotLeader { leader, proposed } => (leader, proposed),
@@ -175,7 +173,7 @@ fn unexpected_result(_: CommandResponse) -> RequestError {
 }
 
 /// Validates the names of a container, and derives its id.
-fn parse_container(
+pub fn parse_container(
     account: &str,
     container: &str,
 ) -> Result<(AccountName, ContainerName, ContainerId), Error> {

@@ -13,7 +13,7 @@ use tonic::Request;
 const SAFE_LINKS: u32 = 12;
 
 /// The library states its highest feature level in each call. Other callers, such as chunk servers, state none.
-pub(super) fn check_release<T: Any>(request: &Request<T>) -> Result<(), Error> {
+pub fn check_release<T: Any>(request: &Request<T>) -> Result<(), Error> {
     let header = request.metadata().get(proto::LEVEL_HEADER);
     let stated = header.and_then(|value| value.to_str().ok()?.parse::<u32>().ok());
     let message = request.get_ref();

@@ -175,8 +175,11 @@ async fn a_leader_with_slow_syncs_hands_over_until_its_disk_recovers() {
         gate.delay_syncs(Duration::ZERO);
         write_until(&|| slow.offers_to_lead()).await;
     };
-    let end = within("the leader hands over and recovers", scenario).shared();
-    futures::future::join_all(nodes.iter().map(|node| node.run(end.clone()))).await;
+    let workers = Vec::from_iter(nodes.iter().map(|node| node.start_workers()));
+    within("the leader hands over and recovers", scenario).await;
+    for mut workers in workers {
+        workers.tasks.shutdown().await;
+    }
     close_all(nodes).await;
 }
 

@@ -74,7 +74,7 @@ impl PartitionLeader {
     }
 
     /// The last census, unless its inputs have changed since it began.
-    pub(super) fn current_census(&self) -> Result<Option<Arc<CensusResult>>, Error> {
+    pub fn current_census(&self) -> Result<Option<Arc<CensusResult>>, Error> {
         let state = self.node.workers.census.get(self.partition.id());
         let inputs = self.census_inputs(&*self.node.registry.map()?, &state)?;
         Ok(state.last.filter(|last| last.inputs == inputs))

@@ -8,6 +8,7 @@ use crate::node::{
     chunk_rpc::{VerifyResult, find_volume},
     worker_state::damage_reports::ReportedChunk,
 };
+use boxed::boxed;
 use futures::{StreamExt, stream};
 use model::{Error, VolumeId};
 use state::{Command, DamagedChunk, read};
@@ -44,11 +45,11 @@ impl BackgroundTask for DamageWorker {
 
 /// The result of verifying suspected chunks.
 #[derive(Default)]
-pub(crate) struct VerifiedChunks {
+pub struct VerifiedChunks {
     /// Chunks that are missing or damaged.
-    pub(super) lost: BTreeSet<ReportedChunk>,
+    pub lost: BTreeSet<ReportedChunk>,
     /// Chunks whose servers gave no verdict.
-    pub(super) unknown: BTreeSet<ReportedChunk>,
+    pub unknown: BTreeSet<ReportedChunk>,
     damages: Vec<DamagedChunk>,
     /// The volumes of the lost chunks that were not in the repair queue before.
     newly_damaged_volumes: BTreeSet<VolumeId>,
@@ -56,7 +57,7 @@ pub(crate) struct VerifiedChunks {
 
 impl VerifiedChunks {
     /// Whether a chunk is lost, or could not be verified.
-    pub(super) fn is_lost_or_unknown(&self, chunk: &ReportedChunk) -> bool {
+    pub fn is_lost_or_unknown(&self, chunk: &ReportedChunk) -> bool {
         self.lost.contains(chunk) || self.unknown.contains(chunk)
     }
 }
@@ -64,10 +65,8 @@ impl VerifiedChunks {
 impl PartitionLeader {
     /// Verifies those of `chunks` that are referenced, and queues the missing or damaged ones for repair. Their volumes
     /// become [suspects](super::suspects).
-    pub(crate) async fn confirm_damage(
-        &self,
-        chunks: &[ReportedChunk],
-    ) -> Result<VerifiedChunks, Error> {
+    #[boxed]
+    pub async fn confirm_damage(&self, chunks: &[ReportedChunk]) -> Result<VerifiedChunks, Error> {
         let verified_chunks = self.verify_referenced(chunks).await?;
         // Mark the volumes as suspects first. If the node crashes between the two commands, an examination then finds
         // the chunks.
@@ -77,7 +76,8 @@ impl PartitionLeader {
     }
 
     /// Verifies those of `chunks` that a chunk map references.
-    pub(super) async fn verify_referenced(
+    #[boxed]
+    pub async fn verify_referenced(
         &self,
         chunks: &[ReportedChunk],
     ) -> Result<VerifiedChunks, Error> {
@@ -129,10 +129,8 @@ impl PartitionLeader {
     }
 
     /// Queues the lost chunks for repair.
-    pub(super) async fn queue_repairs(
-        &self,
-        verified_chunks: &VerifiedChunks,
-    ) -> Result<(), Error> {
+    #[boxed]
+    pub async fn queue_repairs(&self, verified_chunks: &VerifiedChunks) -> Result<(), Error> {
         for damages in verified_chunks.damages.chunks(MAX_DAMAGES_PER_COMMAND) {
             self.propose(Command::QueueRepair { damages: damages.to_vec() }).await?;
             self.node.workers.census.note_change(self.partition.id());

@@ -5,7 +5,7 @@
 //! deletes the others. One command then removes the finished entries and postpones the rest. A chunk may be needed if
 //! it is the *last copy* of its position: the chunk map has no other chunk there that is known to exist.
 
-use super::{IDLE, PartitionLeader, internal_error, repair::ABANDON_GRACE};
+use super::{IDLE, PartitionLeader, internal_error};
 use crate::{
     consensus::partition::Partition,
     node::{Node, chunk_rpc::find_volume},
@@ -22,6 +22,9 @@ use std::{
 };
 use tokio::task::JoinSet;
 use work::{BackgroundTask, NextStep, WorkMeter};
+
+/// How long a request in flight may still create an abandoned chunk. The chunk is deleted after this time.
+pub const ABANDON_GRACE: Duration = Duration::from_secs(10);
 
 /// Queue entries per batch.
 const BATCH_ENTRIES: usize = 256;

@@ -1,4 +1,5 @@
-//! Background work, and the status reports on it.
+//! The background work that writes and the node itself need, and the status reports. The crate `upkeep` has the other
+//! workers.
 //!
 //! Each worker runs in bounded steps, driven by the crate [`work`], and resumes after a restart. Most act only on the
 //! partitions that this node leads. The maintenance loops run on every node.
@@ -8,35 +9,26 @@ mod clock;
 pub(crate) mod compaction;
 pub(crate) mod damage;
 pub(crate) mod deletion;
-mod examination;
 pub(crate) mod expiry;
 mod gauges;
 mod generation;
-mod health_gauges;
-mod job_gauges;
 mod liveness;
 pub(crate) mod maintenance;
 pub(crate) mod members;
-mod moves;
 mod outbox;
 mod parts;
 mod quota_marks;
-pub(crate) mod reconcile;
-pub(crate) mod recovery;
-mod removal;
-mod repair;
-mod restarts;
-mod search;
-mod space;
+pub(crate) mod starts;
 pub(crate) mod status;
 mod survey;
 mod suspects;
 
 use crate::{
     consensus::partition::{Partition, RequestError},
-    node::{Node, foreign, packer::PartitionHandle, replicas::tasks::ReplicaTasks, watchdog},
+    node::{Node, foreign, packer::PartitionHandle, watchdog},
     storage::{fence, scan_pool},
 };
+use boxed::boxed;
 use model::{Error, Passes, SetLayout, Worker};
 use state::{AdvanceWorker, Command, LogTime};
 use std::{future::Future, time::Duration};
@@ -47,37 +39,43 @@ use work::{BackgroundTask, NextStep, WorkMeter};
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The result of a step that found no work.
-const IDLE: NextStep = NextStep::Wait(IDLE_INTERVAL);
+pub const IDLE: NextStep = NextStep::Wait(IDLE_INTERVAL);
 
 /// A scan that finds nothing to do is repeated only after this multiple of its duration.
-const FRUITLESS_SCAN_FACTOR: u32 = 20;
+pub const FRUITLESS_SCAN_FACTOR: u32 = 20;
 
 /// A partition, together with the node that leads it.
 #[derive(Clone)]
-pub(crate) struct PartitionLeader {
-    pub(crate) node: Node,
-    pub(crate) partition: Partition,
+pub struct PartitionLeader {
+    pub node: Node,
+    pub partition: Partition,
 }
 
 impl PartitionLeader {
-    async fn propose(&self, command: Command) -> Result<state::CommandResponse, RequestError> {
+    #[boxed]
+    pub async fn propose(&self, command: Command) -> Result<state::CommandResponse, RequestError> {
         self.partition.propose(self.node.now(), None, command).await
     }
 
     /// The current log time.
-    fn log_time(&self) -> LogTime {
+    pub fn log_time(&self) -> LogTime {
         self.partition.time(self.node.now())
     }
 
     /// Writes the record of a worker's passes, unless another leader has written it since it was read.
-    async fn save_passes(&self, worker: Worker, passes: &mut Passes) -> Result<(), RequestError> {
+    #[boxed]
+    pub async fn save_passes(
+        &self,
+        worker: Worker,
+        passes: &mut Passes,
+    ) -> Result<(), RequestError> {
         let command = AdvanceWorker { worker, passes: passes.clone() };
         self.propose(Command::AdvanceWorker(Box::new(command))).await?;
         passes.steps += 1;
         Ok(())
     }
 
-    async fn run_long_read<T: Send + 'static>(
+    pub async fn run_long_read<T: Send + 'static>(
         &self,
         read: impl FnOnce() -> Result<T, state::Failure> + Send + 'static,
     ) -> Result<T, Error> {
@@ -87,7 +85,7 @@ impl PartitionLeader {
 
 impl Node {
     /// Runs a long read on a blocking thread. A node runs at most `scan_threads` of them at a time.
-    async fn run_long_read<T: Send + 'static>(
+    pub async fn run_long_read<T: Send + 'static>(
         &self,
         read: impl FnOnce() -> Result<T, state::Failure> + Send + 'static,
     ) -> Result<T, Error> {
@@ -95,16 +93,10 @@ impl Node {
         disk::offload(&*self.seams.disk, read).await.map_err(internal_error)
     }
 
-    /// Runs the workers until `shutdown` is ready.
-    pub async fn run(&self, shutdown: impl Future<Output = ()>) {
-        let mut tasks = self.start_workers();
-        ReplicaTasks::new(self.clone(), Self::start_data_workers).run(shutdown).await;
-        tasks.shutdown().await;
-    }
-
-    /// This is not generic, or every worker would be compiled in the caller's crate.
+    /// Starts this crate's workers for the node and the directory. Not generic, or they would be compiled in the
+    /// caller's crate.
     #[inline(never)]
-    fn start_workers(&self) -> JoinSet<()> {
+    pub fn start_workers(&self) -> WorkerTasks {
         let mut workers = WorkerTasks { node: self.clone(), tasks: JoinSet::new() };
         workers.spawn_loop(maintenance::run);
         workers.spawn_loop(clock::run);
@@ -120,38 +112,25 @@ impl Node {
         workers.spawn_loop(gauges::run);
         workers.spawn_loop(foreign::groups::run);
         workers.spawn_scanning_loop(clock::overdue::run);
-        workers.spawn_scanning_loop(job_gauges::run);
-        workers.spawn_scanning_loop(health_gauges::run);
-        workers.spawn_scanning_loop(space::gauges::run);
-        workers.spawn_scanning_loop(space::history::run);
-        workers.spawn_scanning_loop(space::measure::run);
         workers.spawn_on_leader(Worker::Liveness, self.directory(), liveness::LivenessWorker::new);
-        workers.spawn_on_leader(Worker::Removal, self.directory(), |leader| {
-            removal::RemovalWorker { leader }
-        });
         workers.spawn_on_leader(Worker::Members, self.directory(), members::GoalWorker::new);
         workers.spawn_partition_mover();
         workers.spawn_group_workers(self.directory());
-        workers.tasks
+        workers
     }
 
+    /// Starts this crate's workers for a data partition.
     #[inline(never)]
-    fn start_data_workers(handle: PartitionHandle) -> JoinSet<()> {
-        let mut workers = WorkerTasks { node: handle.node, tasks: JoinSet::new() };
+    pub fn start_data_workers(handle: &PartitionHandle) -> WorkerTasks {
+        let mut workers = WorkerTasks { node: handle.node.clone(), tasks: JoinSet::new() };
         let partition = &handle.partition;
         workers.spawn_group_workers(partition);
         workers.spawn_on_leader(Worker::Expiry, partition, expiry::ExpiryWorker::new);
         workers.spawn_on_leader(Worker::Parts, partition, parts::PartsWorker::new);
-        workers.spawn_on_leader(Worker::Repair, partition, repair::RepairWorker::new);
-        workers.spawn_on_leader(Worker::Moves, partition, moves::MoveWorker::new);
         workers.spawn_on_leader(Worker::Census, partition, census::CensusWorker::new);
-        workers.spawn_on_leader(Worker::Comparison, partition, reconcile::ReconcileWorker::new);
-        workers.spawn_examination(partition);
-        workers.spawn_restart_check(partition);
         workers.spawn_quota_marker(partition);
         workers.spawn_on_leader(Worker::Scrub, partition, |leader| damage::DamageWorker { leader });
-        workers.spawn_on_leader(Worker::Recovery, partition, recovery::RecoveryWorker::new);
-        workers.tasks
+        workers
     }
 
     /// Runs a worker whenever `is_active` returns true and no operator has paused it, but not before the directory is
@@ -198,12 +177,12 @@ impl<W: BackgroundTask> BackgroundTask for PacedTask<W> {
 }
 
 /// Whether this node runs the workers of a partition.
-fn leads(partition: &Partition) -> bool {
+pub fn leads(partition: &Partition) -> bool {
     partition.is_leader() && partition.is_converted()
 }
 
 /// Whether a worker must wait for a recovery, because it would act on outdated metadata.
-fn waits_for_recovery(worker: Worker, partition: &Partition) -> bool {
+pub fn waits_for_recovery(worker: Worker, partition: &Partition) -> bool {
     use Worker::{Comparison, Deletions, Expiry, Moves, Removal, Repair};
     match worker {
         Comparison | Deletions | Expiry | Moves | Removal => partition.recovery().is_some(),
@@ -214,9 +193,9 @@ fn waits_for_recovery(worker: Worker, partition: &Partition) -> bool {
 }
 
 /// The tasks of a node's workers.
-struct WorkerTasks {
-    node: Node,
-    tasks: JoinSet<()>,
+pub struct WorkerTasks {
+    pub node: Node,
+    pub tasks: JoinSet<()>,
 }
 
 impl WorkerTasks {
@@ -229,7 +208,8 @@ impl WorkerTasks {
         self.spawn_on_leader(Worker::Members, partition, members::GroupWorker::new);
     }
 
-    fn spawn_on_leader<W: BackgroundTask + 'static>(
+    /// Spawns a worker that runs while this node leads the partition.
+    pub fn spawn_on_leader<W: BackgroundTask + 'static>(
         &mut self,
         worker: Worker,
         partition: &Partition,
@@ -248,7 +228,7 @@ impl WorkerTasks {
     }
 
     /// Spawns work that may scan a state store, on the threads for such scans.
-    fn spawn_scanning(&mut self, work: impl Future<Output = ()> + Send + 'static) {
+    pub fn spawn_scanning(&mut self, work: impl Future<Output = ()> + Send + 'static) {
         scan_pool::WORKERS.spawn(&mut self.tasks, Box::pin(work));
     }
 
@@ -278,27 +258,11 @@ impl WorkerTasks {
         });
     }
 
-    /// Examinations are part of reconciliation. They delete nothing, so they continue during a recovery, as repairs do.
-    fn spawn_examination(&mut self, partition: &Partition) {
-        let leader = PartitionLeader { node: self.node.clone(), partition: partition.clone() };
-        let partition = partition.clone();
-        let is_active =
-            move || leads(&partition) && !waits_for_recovery(Worker::Repair, &partition);
-        let new = move || examination::ExaminationWorker::new(leader.clone());
-        self.spawn_scanning(self.node.clone().run_worker(Worker::Comparison, is_active, new));
-    }
-
-    /// The check of restarted volumes pauses with the scrub, as it does on the chunk servers.
-    fn spawn_restart_check(&mut self, partition: &Partition) {
-        let leader = PartitionLeader { node: self.node.clone(), partition: partition.clone() };
-        let partition = partition.clone();
-        let is_active =
-            move || leads(&partition) && !waits_for_recovery(Worker::Comparison, &partition);
-        let new = move || restarts::RestartWorker::new(leader.clone());
-        self.spawn_scanning(self.node.clone().run_worker(Worker::Scrub, is_active, new));
-    }
-
-    fn spawn_scanning_loop<F: Future<Output = ()> + Send + 'static>(&mut self, run: fn(Node) -> F) {
+    /// Spawns a maintenance loop that may scan a state store.
+    pub fn spawn_scanning_loop<F: Future<Output = ()> + Send + 'static>(
+        &mut self,
+        run: fn(Node) -> F,
+    ) {
         let node = self.node.clone();
         let new = move || MaintenanceLoop { node: node.clone(), run };
         self.spawn_scanning(self.node.clone().run_worker(Worker::Keeper, || true, new));
@@ -325,6 +289,7 @@ impl<F: Future<Output = ()> + Send> BackgroundTask for MaintenanceLoop<F> {
     }
 }
 
-fn internal_error(failure: state::Failure) -> Error {
+/// The error for a failed read of the state.
+pub fn internal_error(failure: state::Failure) -> Error {
     fence::read_error(failure)
 }

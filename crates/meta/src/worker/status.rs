@@ -14,6 +14,7 @@ use crate::{
     node::Node,
     storage::{fence, scan_pool},
 };
+use boxed::boxed;
 use diagnosis::{
     DiskStatus, NodeStatus, Problem, RepairStatus, ReplicaStatus, SearchStatus, StatusResponse,
     WaitingStatus,
@@ -38,7 +39,8 @@ impl Node {
 
     /// The status, with the number of chunks of each lost volume that remain in the repair queue. Finished repairs
     /// leave tombstones at the head of the queue, so counting can take long.
-    pub(crate) async fn status_with_queued_chunks(&self) -> Result<NodeStatus, Error> {
+    #[boxed]
+    pub async fn status_with_queued_chunks(&self) -> Result<NodeStatus, Error> {
         let status = self.status()?;
         // `status` reads no entry of the queues, so `more` is set for every search whose queue is not empty.
         let has_uncounted_chunks =
@@ -270,7 +272,7 @@ fn listing_stall() -> Option<String> {
 }
 
 /// The problems that follow from the map and from the status of one node.
-pub(crate) fn known_problems(status: &NodeStatus, map: &ClusterMap) -> Vec<Problem> {
+pub fn known_problems(status: &NodeStatus, map: &ClusterMap) -> Vec<Problem> {
     diagnosis::problems(map, &[StatusResponse { node: status.id, status: Ok(status) }])
 }
 

@@ -2,6 +2,7 @@
 
 use super::PartitionLeader;
 use crate::node::Node;
+use boxed::boxed;
 use diagnosis::Survey;
 use futures::future::join_all;
 use model::{Error, PartitionId, Upkeep};
@@ -14,7 +15,7 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Node {
     /// The data partitions that this node leads.
-    pub(crate) fn led_partitions(&self) -> impl Iterator<Item = PartitionLeader> {
+    pub fn led_partitions(&self) -> impl Iterator<Item = PartitionLeader> {
         let led = self
             .partitions
             .values()
@@ -22,7 +23,7 @@ impl Node {
         led.map(|partition| PartitionLeader { node: self.clone(), partition: partition.clone() })
     }
 
-    pub(crate) fn worker_report(&self) -> Result<Upkeep, Error> {
+    pub fn worker_report(&self) -> Result<Upkeep, Error> {
         Ok(Upkeep {
             time: self.time(),
             settings: (*self.registry.settings()).clone(),
@@ -35,7 +36,8 @@ impl Node {
     }
 
     /// The map, and the reports of all nodes that respond.
-    pub(crate) async fn survey(&self) -> Result<Survey, Error> {
+    #[boxed]
+    pub async fn survey(&self) -> Result<Survey, Error> {
         let map = self.registry.map()?;
         let fetch = async |address: &str| {
             let mut peer = self.peers.maintenance(address).ok()?;

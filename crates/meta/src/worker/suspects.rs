@@ -2,7 +2,7 @@
 //!
 //! Each partition counts the losses that it has confirmed on each volume. With one replica set, every node has every
 //! partition, so all nodes see the sum of these counts. A volume is a suspect in a partition until that partition has
-//! [examined](super::examination) it since the sum last changed. The partition's record of the `repair` worker stores
+//! examined it since the sum last changed. The partition's record of the `repair` worker stores
 //! the counts as `alarms`, and the sums at the last examinations as `settled`.
 //!
 //! With several replica sets no node sees that sum. Losses are then also counted in the record of the directory, which
@@ -123,7 +123,7 @@ impl Node {
 impl PartitionLeader {
     /// The suspects: the volumes that this partition has not examined since their last loss. Volumes that are out need
     /// no examination.
-    pub(crate) fn suspects(&self) -> Result<BTreeMap<VolumeId, VolumeLosses>, Error> {
+    pub fn suspects(&self) -> Result<BTreeMap<VolumeId, VolumeLosses>, Error> {
         let mut cache = self.node.workers.suspects.cache.lock();
         // Refresh the cached record of each partition that has applied commands since, and with it the sums.
         for partition in self.node.partitions.values() {
@@ -183,7 +183,8 @@ impl PartitionLeader {
     }
 
     /// Records that a volume was examined. A loss since `examined` was read keeps it a suspect.
-    pub(super) async fn mark_examined(
+    #[boxed]
+    pub async fn mark_examined(
         &self,
         volume: VolumeId,
         examined: VolumeLosses,

@@ -14,7 +14,7 @@ use chunk::{
 };
 use disk::Disk;
 use gateway::{Gateway, ListenerKind};
-use meta::{Node, Services};
+use meta::Node;
 use model::SetId;
 use packer::Packer;
 use parking_lot::Mutex;
@@ -157,10 +157,9 @@ impl Machine {
             Arc::new(move || node.ready())
         };
         let packer = Packer::attach(&node, client.clone(), context.small.packer.clone());
-        let routes = context.request_dropper.intercept(
-            self.name(),
-            delayed_puts::intercept(Services::routes(node.clone()), context),
-        );
+        let routes = context
+            .request_dropper
+            .intercept(self.name(), delayed_puts::intercept(upkeep::routes(node.clone()), context));
         let app = App::new(node.gate(), with_fixed_date(routes), None, health, None);
         let listener = SimListener::bind(PORT).await.map_err(boxed_message)?;
         let serving = transport::serve(listener, app, pending(), Duration::ZERO);
@@ -171,7 +170,7 @@ impl Machine {
         tokio::select! {
             () = self.watch_links(context, Some(client)) => Ok(()),
             () = serving => Ok(()),
-            () = node.run(pending()) => Ok(()),
+            () = upkeep::run(&node, pending()) => Ok(()),
             () = packer.run(pending()) => Ok(()),
             result = work => result,
             failure = failures.recv() => match failure {

@@ -29,11 +29,11 @@ pub(super) struct ForeignReports {
 
 /// A leader's report on a partition of another set.
 #[derive(Clone, Copy)]
-pub(crate) struct ForeignGroup {
+pub struct ForeignGroup {
     term: u64,
     pub(crate) leader: u64,
     /// The length of the repair queue.
-    pub(crate) repairs: u64,
+    pub repairs: u64,
     pub(crate) has_blobs: bool,
 }
 
@@ -50,7 +50,7 @@ pub async fn run(node: Node) {
 
 impl Node {
     /// The last report on a partition that is not [readable](Self::readable) here.
-    pub(crate) fn foreign_group(&self, id: PartitionId) -> Option<ForeignGroup> {
+    pub fn foreign_group(&self, id: PartitionId) -> Option<ForeignGroup> {
         self.foreign.reports.lock().groups.get(&id).copied()
     }
 

@@ -40,7 +40,7 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 ///
 /// Nodes exchange this type in postcard's encoding: add variants only at the end.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum PartitionRead {
+pub enum PartitionRead {
     /// `show_account` and `account_quota`.
     Account(AccountName),
     /// `account_usage`.

@@ -13,7 +13,7 @@ const MAX_WAIT: Duration = Duration::from_secs(5 * 60);
 
 /// The state of each volume that has sent a heartbeat, or that a proof waits for.
 #[derive(Default)]
-pub(crate) struct SleepStates(Mutex<BTreeMap<VolumeId, SleepState>>);
+pub struct SleepStates(Mutex<BTreeMap<VolumeId, SleepState>>);
 
 #[derive(Default)]
 struct SleepState {
@@ -44,7 +44,7 @@ impl SleepStates {
 
     /// Asks all sleeping volumes to wake, in the responses to their heartbeats. A volume that has sent no heartbeat
     /// yet may be asleep too.
-    pub(crate) fn wake_all(&self, map: &ClusterMap) {
+    pub fn wake_all(&self, map: &ClusterMap) {
         let mut states = self.0.lock();
         for volume in &map.volumes {
             if states.get(&volume.id).is_none_or(|state| state.is_asleep) {
@@ -53,7 +53,7 @@ impl SleepStates {
         }
     }
 
-    pub(crate) fn may_sleep(&self, id: VolumeId) -> bool {
+    pub fn may_sleep(&self, id: VolumeId) -> bool {
         self.0.lock().get(&id).is_some_and(|state| state.may_sleep)
     }
 
@@ -63,7 +63,7 @@ impl SleepStates {
     }
 
     /// Whether proofs wait for a volume that is known to be asleep.
-    pub(crate) fn is_waking(&self, map: &ClusterMap) -> bool {
+    pub fn is_waking(&self, map: &ClusterMap) -> bool {
         !self.volumes_up(map, |state| state.is_asleep && state.delays_proofs()).is_empty()
     }
 

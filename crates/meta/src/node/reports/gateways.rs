@@ -12,10 +12,10 @@ const MAX_NAME_BYTES: usize = 512;
 
 /// The last report of each gateway.
 #[derive(Default)]
-pub(crate) struct GatewayStatuses(RecentReports<String, GatewayStatus, LIFETIME_SECONDS>);
+pub struct GatewayStatuses(RecentReports<String, GatewayStatus, LIFETIME_SECONDS>);
 
 impl GatewayStatuses {
-    pub(crate) fn record(&self, status: GatewayStatus) -> Result<(), Error> {
+    pub fn record(&self, status: GatewayStatus) -> Result<(), Error> {
         if status.gateway.len() > MAX_NAME_BYTES {
             return Err(Error::invalid("the name of the gateway is too long"));
         }

@@ -76,10 +76,10 @@ impl Node {
 
 /// The last report of each daemon that has a faulty link or exhausted processors.
 #[derive(Default)]
-pub(crate) struct LinkReports(RecentReports<String, LinkReport, LIFETIME_SECONDS>);
+pub struct LinkReports(RecentReports<String, LinkReport, LIFETIME_SECONDS>);
 
 impl LinkReports {
-    pub(crate) fn record(&self, mut report: LinkReport) -> Result<(), Error> {
+    pub fn record(&self, mut report: LinkReport) -> Result<(), Error> {
         report.links.truncate(MAX_LINKS);
         let is_too_long = |address: &String| address.len() > MAX_ADDRESS_BYTES;
         if is_too_long(&report.daemon) || report.links.iter().any(|link| is_too_long(&link.address))

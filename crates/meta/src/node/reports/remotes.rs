@@ -15,7 +15,7 @@ const FIRST_REPORT: Duration = Duration::from_secs(5);
 
 const MAX_REPORTS: usize = 256;
 
-pub(crate) struct RemoteReports {
+pub struct RemoteReports {
     started: Instant,
     /// The last report of each gateway.
     reports: RecentReports<String, Vec<Remote>, LIFETIME_SECONDS>,
@@ -28,7 +28,7 @@ impl Default for RemoteReports {
 }
 
 impl RemoteReports {
-    pub(crate) fn record(&self, ReportRemotesRequest { gateway, remotes }: ReportRemotesRequest) {
+    pub fn record(&self, ReportRemotesRequest { gateway, remotes }: ReportRemotesRequest) {
         self.reports.replace(gateway, Some(remotes), MAX_REPORTS);
     }
 

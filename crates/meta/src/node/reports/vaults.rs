@@ -15,10 +15,10 @@ const MAX_TEXT_BYTES: usize = 512;
 
 /// The last report for each Vault and gateway.
 #[derive(Default)]
-pub(crate) struct VaultReports(RecentReports<(String, String), VaultStatus, LIFETIME_SECONDS>);
+pub struct VaultReports(RecentReports<(String, String), VaultStatus, LIFETIME_SECONDS>);
 
 impl VaultReports {
-    pub(crate) fn record(&self, mut status: VaultStatus) -> Result<(), Error> {
+    pub fn record(&self, mut status: VaultStatus) -> Result<(), Error> {
         if status.vault.len().max(status.gateway.len()) > MAX_TEXT_BYTES {
             return Err(Error::invalid("the name of the Vault or of the gateway is too long"));
         }
@@ -32,7 +32,7 @@ impl VaultReports {
         Ok(())
     }
 
-    pub(crate) fn recent(&self) -> Vec<VaultStatus> {
+    pub fn recent(&self) -> Vec<VaultStatus> {
         self.0.recent()
     }
 }

@@ -34,7 +34,7 @@ struct NodeCounts {
 impl Node {
     /// This node's share of the rate limit that [`Worker::Repair`] or [`Worker::Moves`] has for each volume. 0 means no
     /// limit.
-    pub(crate) fn volume_rate(&self, worker: Worker) -> u64 {
+    pub fn volume_rate(&self, worker: Worker) -> u64 {
         let counts = self.busy_nodes();
         let nodes = if worker == Worker::Repair { counts.repairing } else { counts.moving };
         self.registry.settings().rate(worker).div_ceil(nodes.max(1) as u64)
@@ -42,7 +42,7 @@ impl Node {
 
     /// Adapts the scheduler's slots to the cluster, unless the operator has set their number. Returns the number of
     /// slots.
-    pub(crate) fn adapt_repair_slots(&self) -> usize {
+    pub fn adapt_repair_slots(&self) -> usize {
         let scheduler = &self.repairs.scheduler;
         if self.config.adapts_repairs
             && let Ok(map) = self.registry.logged_map()

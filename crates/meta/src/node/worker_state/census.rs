@@ -38,8 +38,8 @@ pub(crate) struct LostKeys {
 }
 
 /// A finished census.
-pub(crate) struct CensusResult {
-    pub(crate) census: Census,
+pub struct CensusResult {
+    pub census: Census,
     /// The first few metachunks that cannot be read, as blob and index.
     pub(crate) lost: BTreeSet<(BlobId, u32)>,
     pub(crate) lost_keys: LostKeys,
@@ -61,7 +61,7 @@ pub(crate) struct CensusResult {
 
 /// The census state of all partitions that a node leads.
 #[derive(Default)]
-pub(crate) struct CensusState {
+pub struct CensusState {
     partitions: Mutex<BTreeMap<PartitionId, PartitionCensus>>,
     pub(crate) requested: Notify,
     requested_at: Mutex<Option<Instant>>,
@@ -86,19 +86,19 @@ impl CensusState {
     }
 
     /// The last census of a partition.
-    pub(crate) fn last(&self, partition: PartitionId) -> Option<Arc<CensusResult>> {
+    pub fn last(&self, partition: PartitionId) -> Option<Arc<CensusResult>> {
         self.get(partition).last
     }
 
     /// The encrypted versions that no key opens, in all partitions that have a census here.
-    pub(crate) fn versions_without_key(&self) -> u64 {
+    pub fn versions_without_key(&self) -> u64 {
         let partitions = self.partitions.lock();
         partitions.values().flat_map(|state| &state.last).map(|last| last.lost_keys.count).sum()
     }
 
     /// Requests a new census. A partition keeps its last census if that was expensive, and its `applied` index is
     /// unchanged.
-    pub(crate) fn request(&self, partition: PartitionId, applied: u64) {
+    pub fn request(&self, partition: PartitionId, applied: u64) {
         let is_worth_repeating = |last: &Arc<CensusResult>| {
             last.applied != applied || Duration::from_micros(last.census.took) <= CHEAP_DURATION
         };
@@ -112,12 +112,12 @@ impl CensusState {
     }
 
     /// Whether a census was requested so recently that an operator's command may still be waiting for it.
-    pub(crate) fn was_requested_within(&self, time: Duration) -> bool {
+    pub fn was_requested_within(&self, time: Duration) -> bool {
         self.requested_at.lock().is_some_and(|at| at.elapsed() < time)
     }
 
     /// Records that a chunk was found lost, repaired or moved.
-    pub(crate) fn note_change(&self, partition: PartitionId) {
+    pub fn note_change(&self, partition: PartitionId) {
         self.edit(partition, |state| state.changes += 1);
     }
 }

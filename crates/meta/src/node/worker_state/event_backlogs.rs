@@ -16,7 +16,7 @@ const DEAD_MARGIN: u64 = MAX_ACCOUNT_EVENTS / 10;
 
 /// The result of the last count of all queues.
 #[derive(Default)]
-pub(crate) struct EventBacklogs {
+pub struct EventBacklogs {
     /// The queues of the accounts that have used half of their share.
     limits: RwLock<BTreeMap<ContainerId, QueueLimit>>,
     warnings: Mutex<Vec<Warning>>,
@@ -33,7 +33,7 @@ pub(crate) struct QueueLimit {
 
 impl EventBacklogs {
     /// Takes the notification jobs of all containers.
-    pub(crate) fn update(&self, jobs: &[Job]) {
+    pub fn update(&self, jobs: &[Job]) {
         let mut by_account = BTreeMap::<&AccountName, Vec<&Job>>::new();
         for job in jobs {
             by_account.entry(&job.account).or_default().push(job);
@@ -60,7 +60,7 @@ impl EventBacklogs {
         self.limits.read().get(id).copied()
     }
 
-    pub(crate) fn warnings(&self) -> Vec<Warning> {
+    pub fn warnings(&self) -> Vec<Warning> {
         self.warnings.lock().clone()
     }
 }

@@ -12,10 +12,10 @@ const MAX_TEXT_BYTES: usize = 512;
 
 /// The last report for each worker and gateway. Idle workers have none.
 #[derive(Default)]
-pub(crate) struct GatewayReports(RecentReports<(Worker, String), GatewayWorker, LIFETIME_SECONDS>);
+pub struct GatewayReports(RecentReports<(Worker, String), GatewayWorker, LIFETIME_SECONDS>);
 
 impl GatewayReports {
-    pub(crate) fn record(&self, mut report: GatewayWorker) -> Result<(), Error> {
+    pub fn record(&self, mut report: GatewayWorker) -> Result<(), Error> {
         if report.gateway.len() > MAX_TEXT_BYTES {
             return Err(Error::invalid("the name of the gateway is too long"));
         }
@@ -28,7 +28,7 @@ impl GatewayReports {
         Ok(())
     }
 
-    pub(crate) fn recent(&self) -> Vec<GatewayWorker> {
+    pub fn recent(&self) -> Vec<GatewayWorker> {
         self.0.recent()
     }
 }

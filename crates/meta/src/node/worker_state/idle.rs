@@ -14,11 +14,11 @@ const EXTRA_PAUSE: Duration = Duration::from_secs(29);
 
 /// The number of checks since the node's last activity.
 #[derive(Default)]
-pub(crate) struct IdleTracker(watch::Sender<u32>);
+pub struct IdleTracker(watch::Sender<u32>);
 
 impl IdleTracker {
     /// Records something that may give a worker work, and ends all longer pauses.
-    pub(crate) fn note_activity(&self) {
+    pub fn note_activity(&self) {
         self.0.send_if_modified(|checks| {
             let must_wake_workers = *checks >= IDLE_AFTER_CHECKS;
             *checks = 0;

@@ -40,19 +40,19 @@ type RateLimiterKey = (Worker, Option<VolumeId>);
 
 /// The shared state of a node's workers.
 #[derive(Default)]
-pub(crate) struct WorkerState {
+pub struct WorkerState {
     meters: Mutex<BTreeMap<Worker, Vec<Weak<WorkMeter>>>>,
     rate_limiters: Mutex<BTreeMap<RateLimiterKey, Arc<RateLimiter>>>,
-    pub(crate) census: CensusState,
+    pub census: CensusState,
     reencoding: Mutex<BTreeMap<PartitionId, ReencodeStatus>>,
     pub(crate) damage_reports: DamageInbox,
-    pub(crate) event_backlogs: event_backlogs::EventBacklogs,
-    pub(crate) gateways: GatewayReports,
-    pub(crate) idle: idle::IdleTracker,
+    pub event_backlogs: event_backlogs::EventBacklogs,
+    pub gateways: GatewayReports,
+    pub idle: idle::IdleTracker,
     pub(crate) recounts: recounts::PausedRecounts,
     pub(crate) suspects: SuspectVolumes,
     /// Held during a step of an examination, which checks a volume that lost a chunk against the metadata.
-    pub(crate) examination_lock: tokio::sync::Mutex<()>,
+    pub examination_lock: tokio::sync::Mutex<()>,
     /// Serializes membership changes.
     pub(crate) membership_lock: tokio::sync::Mutex<()>,
     /// The problems of volumes that are out and not empty, as of the last update of the gauges.
@@ -61,11 +61,11 @@ pub(crate) struct WorkerState {
     /// clock, if the last search has found one.
     pub(crate) overdue_bucket: Mutex<Option<String>>,
     /// What the node's server has last reported about the shares of its secret.
-    pub(crate) secret_shares: Mutex<Option<diagnosis::ShareStatus>>,
+    pub secret_shares: Mutex<Option<diagnosis::ShareStatus>>,
     /// The share of its recent time that this node has spent applying commands.
     pub(crate) apply_permille: AtomicU32,
-    pub(crate) older_generation: Mutex<OtherGeneration>,
-    pub(crate) known_servers: servers::KnownServers,
+    pub older_generation: Mutex<OtherGeneration>,
+    pub known_servers: servers::KnownServers,
 }
 
 impl WorkerState {
@@ -87,11 +87,7 @@ impl WorkerState {
     }
 
     /// The rate limiter of a worker, for one volume or for the whole node.
-    pub(crate) fn rate_limiter(
-        &self,
-        worker: Worker,
-        volume: Option<VolumeId>,
-    ) -> Arc<RateLimiter> {
+    pub fn rate_limiter(&self, worker: Worker, volume: Option<VolumeId>) -> Arc<RateLimiter> {
         self.rate_limiters.lock().entry((worker, volume)).or_default().clone()
     }
 
@@ -138,9 +134,9 @@ fn sum_readings(meters: &[Weak<WorkMeter>]) -> MeterReading {
 
 /// Volumes that belong to another generation of the cluster, and the addresses of that generation's nodes.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct OtherGeneration {
-    pub(crate) volumes: BTreeSet<VolumeId>,
-    pub(crate) nodes: BTreeSet<String>,
+pub struct OtherGeneration {
+    pub volumes: BTreeSet<VolumeId>,
+    pub nodes: BTreeSet<String>,
 }
 
 /// The state that all repairs of a node share.
@@ -150,12 +146,12 @@ pub struct RepairState {
     pub(crate) busy_nodes: BusyNodes,
     /// Orders the repairs of all partitions by *tolerance*, the number of further chunk losses that a metachunk
     /// survives, lowest first. For each tolerance, a partition schedules only enough repairs to fill the slots.
-    pub(crate) scheduler: RepairScheduler,
+    pub scheduler: RepairScheduler,
     /// The metachunks that are being repaired or moved.
-    pub(crate) locks: RepairLocks,
+    pub locks: RepairLocks,
     /// Unreferenced chunks that may be the last copies of their positions.
-    pub(crate) last_copies: LastCopies,
-    pub(crate) target_load: TargetLoad,
+    pub last_copies: LastCopies,
+    pub target_load: TargetLoad,
     progress: Mutex<BTreeMap<PartitionId, Arc<RepairProgress>>>,
 }
 

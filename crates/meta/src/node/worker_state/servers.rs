@@ -5,6 +5,7 @@
 //! metadata nodes in the map, and the chunk servers whose calls it has noted. Each restore begins a new *generation* of
 //! the cluster.
 
+use crate::node::Node;
 use diagnosis::UnregisteredServer;
 use model::ClusterMap;
 use parking_lot::Mutex;
@@ -22,7 +23,7 @@ const MAX_SERVERS: usize = 10_000;
 
 /// The servers to probe, by address: the members, and the chunk servers that [`Self::note_call`] has noted.
 #[derive(Default)]
-pub(crate) struct KnownServers(Mutex<BTreeMap<String, KnownServer>>);
+pub struct KnownServers(Mutex<BTreeMap<String, KnownServer>>);
 
 #[derive(Default)]
 struct KnownServer {
@@ -32,6 +33,16 @@ struct KnownServer {
     responds: bool,
     /// The volumes that the server has listed in its last response to a probe.
     volumes: Option<Vec<ListedVolume>>,
+}
+
+impl Node {
+    /// During a recovery, remembers a chunk server that has called but may have unregistered volumes: it still belongs
+    /// to the cluster from before the restore, or cannot open a volume.
+    pub(crate) fn note_unsettled_server(&self, address: &str) {
+        if self.directory().recovery().is_some() {
+            self.workers.known_servers.note_call(address);
+        }
+    }
 }
 
 impl KnownServers {
@@ -44,7 +55,7 @@ impl KnownServers {
     }
 
     /// Whether [`Self::note_call`] has noted a server.
-    pub(crate) fn has_called(&self, address: &str) -> bool {
+    pub fn has_called(&self, address: &str) -> bool {
         self.0.lock().get(address).is_some_and(|server| server.heard_at.is_some())
     }
 
@@ -60,7 +71,7 @@ impl KnownServers {
     }
 
     /// The addresses whose volumes have not been asked for lately.
-    pub(crate) fn due_for_probe(&self, map: &ClusterMap) -> Vec<String> {
+    pub fn due_for_probe(&self, map: &ClusterMap) -> Vec<String> {
         let is_within = |at: Option<Instant>, age| at.is_some_and(|at| at.elapsed() < age);
         let is_member = |address: &String| map.nodes.iter().any(|node| node.address == *address);
         let mut servers = self.0.lock();
@@ -73,7 +84,7 @@ impl KnownServers {
     }
 
     /// Records the volumes of a server, or that it did not respond.
-    pub(crate) fn note_probe(&self, address: &str, volumes: Option<Vec<ListedVolume>>) {
+    pub fn note_probe(&self, address: &str, volumes: Option<Vec<ListedVolume>>) {
         if let Some(server) = self.0.lock().get_mut(address) {
             server.probed_at = Some(Instant::now());
             server.responds = volumes.is_some();
@@ -84,7 +95,7 @@ impl KnownServers {
     }
 
     /// The servers that have, or may have, volumes which `map` lacks.
-    pub(crate) fn unregistered(&self, map: &ClusterMap) -> Vec<UnregisteredServer> {
+    pub fn unregistered(&self, map: &ClusterMap) -> Vec<UnregisteredServer> {
         let servers = self.0.lock();
         servers.iter().filter_map(|(address, server)| server.unregistered(address, map)).collect()
     }

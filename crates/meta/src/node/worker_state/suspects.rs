@@ -31,10 +31,10 @@ pub(crate) struct LossCache {
 
 /// The losses on a volume, over all partitions.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct VolumeLosses {
+pub struct VolumeLosses {
     pub(crate) losses: u64,
     /// When this node learned of the latest loss.
-    pub(crate) last_loss_at: Instant,
+    pub last_loss_at: Instant,
 }
 
 impl LossCache {

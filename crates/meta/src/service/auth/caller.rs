@@ -85,7 +85,7 @@ pub(crate) fn check_kms(
 }
 
 /// The extensions that [`check_kms`] and `object_names` read.
-pub(crate) fn extensions<T>(request: &Request<T>) -> Extensions {
+pub fn extensions<T>(request: &Request<T>) -> Extensions {
     request.extensions().clone()
 }
 

@@ -11,7 +11,7 @@ use transport::{AdmittedCall, Caller, denied};
 
 /// Authorization checks that depend on a request's fields. The request's account comes from [`ResourceNames`];
 /// without one, users of a single account are rejected.
-pub(crate) trait RequestChecks: ResourceNames {
+pub trait RequestChecks: ResourceNames {
     /// A right that the request needs in addition to its method's.
     fn extra_right(&self) -> Option<Right> {
         None
@@ -170,7 +170,7 @@ pub(super) fn check_account(
 }
 
 /// Checks a request, and returns its message.
-pub(crate) fn admit<T: RequestChecks>(request: Request<T>) -> Result<T, Error> {
+pub fn admit<T: RequestChecks>(request: Request<T>) -> Result<T, Error> {
     let highest_right = highest_right(&request);
     let (_, extensions, mut message) = request.into_parts();
     let admitted = extensions.get::<AdmittedCall>().ok_or_else(denied)?;

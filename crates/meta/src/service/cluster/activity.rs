@@ -5,6 +5,7 @@ use crate::{
     consensus::partition::RequestError,
     service::{Services, auth::object_names},
 };
+use boxed::boxed;
 use model::{
     AccountName, Error,
     activity::{TraceBatch, TraceFilter, Watch},
@@ -16,7 +17,8 @@ use tonic::Extensions;
 const MAX_FILTER_BYTES: usize = 8 << 10;
 
 impl Services {
-    pub(crate) async fn report_activity(
+    #[boxed]
+    pub async fn report_activity(
         &self,
         message: v1::ReportActivityRequest,
     ) -> Result<v1::ActivityResponse, RequestError> {
@@ -26,7 +28,8 @@ impl Services {
         respond(&self.node.record_activity(report))
     }
 
-    pub(crate) async fn get_activity(
+    #[boxed]
+    pub async fn get_activity(
         &self,
         message: v1::GetActivityRequest,
         extensions: Extensions,
@@ -39,7 +42,8 @@ impl Services {
         respond(&activity)
     }
 
-    pub(crate) async fn get_trace(
+    #[boxed]
+    pub async fn get_trace(
         &self,
         message: v1::GetTraceRequest,
         extensions: Extensions,

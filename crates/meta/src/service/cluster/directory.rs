@@ -11,6 +11,7 @@ use crate::{
     storage::pre_upgrade_copy,
     worker::status::status_to_proto,
 };
+use boxed::boxed;
 use model::{
     Administrative, ChunkName, ClusterId, ClusterMap, Error, ErrorKind, PartitionId, Policy, SetId,
     Subject, Vitals, Volume, VolumeId, VolumeReport, Worker, level,
@@ -398,7 +399,8 @@ impl Services {
         Ok(v1::Empty {})
     }
 
-    pub(crate) async fn confirm_clock(
+    #[boxed]
+    pub async fn confirm_clock(
         &self,
         message: v1::ConfirmClockRequest,
     ) -> Result<v1::Empty, RequestError> {

@@ -2,6 +2,7 @@
 //! erasure code, and the leader checks that the cluster can meet the goal with that code.
 
 use crate::{consensus::partition::RequestError, service::Services};
+use boxed::boxed;
 use model::{
     Administrative, Class, ClusterMap, Error, Failures, Goal, Method, Policy, SetLayout, Volume,
 };
@@ -9,10 +10,8 @@ use proto::v1;
 use state::{Command, SetGoal};
 
 impl Services {
-    pub(crate) async fn set_goal(
-        &self,
-        message: v1::SetGoalRequest,
-    ) -> Result<v1::Empty, RequestError> {
+    #[boxed]
+    pub async fn set_goal(&self, message: v1::SetGoalRequest) -> Result<v1::Empty, RequestError> {
         let (Some(goal), Some(policy)) = (message.goal, message.policy) else {
             return Err(Error::invalid("the goal or its policy is missing").into());
         };
@@ -41,7 +40,8 @@ impl Services {
         Ok(v1::Empty {})
     }
 
-    pub(crate) async fn set_min_parity(
+    #[boxed]
+    pub async fn set_min_parity(
         &self,
         message: v1::SetMinParityRequest,
     ) -> Result<v1::Empty, RequestError> {

@@ -1,4 +1,4 @@
-//! Handlers for the cluster itself: the map, goals, membership, peer calls, workers, lost objects and recovery.
+//! Handlers for the cluster itself: the map, goals, membership, peer calls, activity and lost objects.
 
 mod activity;
 mod bound_buckets;
@@ -6,8 +6,6 @@ pub(crate) mod directory;
 mod goal;
 pub(crate) mod lost;
 pub(crate) mod members;
+mod pauses;
 pub(crate) mod peer;
-pub(crate) mod recovery;
 mod sets;
-mod space;
-pub(crate) mod workers;

@@ -8,6 +8,7 @@ use crate::{
     node::foreign::PartitionRead,
     service::Services,
 };
+use boxed::boxed;
 use kvstore::Read;
 use model::{
     Account, AccountName, AccountNumber, DEFAULT_ACCOUNT, Error, ErrorKind, IdentityKind,
@@ -43,10 +44,8 @@ impl Services {
     }
 
     /// Reads an account from the partition that this node must lead.
-    pub(crate) async fn existing_account(
-        &self,
-        account: &AccountName,
-    ) -> Result<Account, RequestError> {
+    #[boxed]
+    pub async fn existing_account(&self, account: &AccountName) -> Result<Account, RequestError> {
         let partition = self.node.partition_for_account(account)?;
         let record = find_record(&*partition.linearizable_view().await?, account)?;
         if let Some(record) = record {

@@ -13,6 +13,7 @@ use super::{
     stages::{MoveStep, next_step},
 };
 use crate::{consensus::partition::Partition, node::Node, worker::status::status_to_proto};
+use boxed::boxed;
 use diagnosis::words::SILENT_MEMBER;
 use futures::future::join_all;
 use model::{
@@ -50,7 +51,8 @@ impl Node {
     }
 
     /// The sets, the moves in progress and the planned moves.
-    pub(crate) async fn report_sets(&self, layout: &Arc<SetLayout>) -> Result<SetsReport, Error> {
+    #[boxed]
+    pub async fn report_sets(&self, layout: &Arc<SetLayout>) -> Result<SetsReport, Error> {
         let (reports, sets) = self.report_each_set(layout).await?;
         let mut report = SetsReport::default();
         report.settings = layout.settings;
