@@ -112,7 +112,7 @@ fn only_meta_depends_on_openraft() {
 
 #[test]
 fn the_gateway_reaches_the_cluster_only_through_the_client_library() {
-    let uses = &dependencies()["gateway"];
+    let all = dependencies();
     let below = [
         "cairn-proto",
         "tonic",
@@ -124,8 +124,11 @@ fn the_gateway_reaches_the_cluster_only_through_the_client_library() {
         "wal",
         "kvstore",
     ];
-    assert_eq!(uses.iter().find(|d| below.contains(&d.as_str())), None);
-    assert!(uses.iter().any(|d| d == "cairn-client"), "the test found no dependencies");
+    for krate in ["gateway", "sites"] {
+        let uses = &all[krate];
+        assert_eq!(uses.iter().find(|d| below.contains(&d.as_str())), None, "{krate}");
+        assert!(uses.iter().any(|d| d == "cairn-client"), "the test found no dependencies");
+    }
 }
 
 #[test]

@@ -8,11 +8,12 @@ use std::{
 
 /// The top-level modules of the large crates, in layers from the bottom up. A module may import only modules of
 /// lower layers, so those in the same layer are independent of each other.
-const LAYERS: [(&str, &str); 4] = [
+const LAYERS: [(&str, &str); 5] = [
     (
         "gateway",
-        "env < http < config < objects < jobs < sites < workers swift s3 < iam < sts < console < serve",
+        "env < http < config < objects < jobs < workers swift s3 < iam < sts < console < serve",
     ),
+    ("sites", "source_settings stored_data < replica < account bucket < orders api"),
     (
         "client",
         "error < range counters memory random timings < rpc < read < write < client < credentials \

@@ -29,7 +29,7 @@ impl GatewayEnv {
     }
 
     /// The current time in microseconds since 1970.
-    pub(crate) fn now_micros(&self) -> u64 {
+    pub fn now_micros(&self) -> u64 {
         (self.clock)()
     }
 
@@ -39,7 +39,7 @@ impl GatewayEnv {
     }
 
     /// `N` random bytes.
-    pub(crate) fn random_bytes<const N: usize>(&self) -> [u8; N] {
+    pub fn random_bytes<const N: usize>(&self) -> [u8; N] {
         let mut bytes = [0; N];
         (self.random)(&mut bytes);
         bytes

@@ -10,8 +10,7 @@
 //! - `env`: the clock and random source, which are injected like the listener and the client.
 //! - `http`: HTTP building blocks, independent of the cluster and of the protocols.
 //! - `objects`: protocol-independent reading, writing and deleting of objects and versions.
-//! - `jobs`: lifecycle rules and notifications. `workers` runs these and the jobs of `sites`.
-//! - `sites`: replication to a second site.
+//! - `jobs`: lifecycle rules and notifications. `workers` runs these and the jobs of the crate `sites`.
 //! - `console`: the web console.
 //! - `iam`: the IAM API, and the query protocol that STS shares.
 //! - `s3`: the S3 handlers. The crate `s3` has the protocol's pure functions.
@@ -22,13 +21,12 @@
 mod config;
 mod console;
 mod env;
-mod http;
+pub mod http;
 mod iam;
-mod jobs;
-mod objects;
-mod s3;
+pub mod jobs;
+pub mod objects;
+pub mod s3;
 mod serve;
-mod sites;
 mod sts;
 pub mod swift;
 mod workers;
@@ -40,6 +38,7 @@ pub use crate::http::{
     server::ClientConnection,
     tls::{TlsCertificate, TlsError},
 };
+pub use crate::s3::site::ReplicaApi;
 pub use ::s3::access::CidrRange;
 pub use config::{
     CONSOLE_KEY_PROPERTY, CdnConfig, Config, ConsoleConfig, DECLARED_USER, OidcConfig,
@@ -56,5 +55,4 @@ pub use objects::{
     shared::level::NotReadyError,
 };
 pub use serve::{ListenerKind, serve, serve_tcp};
-pub use sites::{orders, replica::unsent};
 pub use workers::run as run_jobs;

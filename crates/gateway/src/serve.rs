@@ -15,7 +15,8 @@ use crate::{
         gateway::Gateway,
         shared::{request_scope::RequestScope, reservation::MemoryReservation},
     },
-    s3, sts, swift,
+    s3::{self, site::ReplicaApi},
+    sts, swift,
 };
 use ::s3::route::OtherApi;
 use boxed::boxed;
@@ -45,17 +46,19 @@ pub enum ListenerKind {
 pub async fn serve_tcp(
     gateway: Gateway,
     kind: ListenerKind,
+    replica_api: ReplicaApi,
     listener: tokio::net::TcpListener,
     shutdown: futures::future::BoxFuture<'static, ()>,
     drain_timeout: Duration,
 ) {
-    serve(gateway, kind, listener, shutdown, drain_timeout).await;
+    serve(gateway, kind, replica_api, listener, shutdown, drain_timeout).await;
 }
 
 /// Serves connections until `shutdown` completes, as [`transport::accept`] does.
 pub async fn serve(
     gateway: Gateway,
     kind: ListenerKind,
+    replica_api: ReplicaApi,
     listener: impl Listener<Io: ClientConnection>,
     shutdown: impl Future<Output = ()>,
     drain_timeout: Duration,
@@ -118,7 +121,16 @@ pub async fn serve(
                             }
                             response
                         }
-                        other => Box::pin(s3::serve::handle(&gateway, &info, other, request)).await,
+                        other => {
+                            Box::pin(s3::serve::handle(
+                                &gateway,
+                                &info,
+                                other,
+                                replica_api,
+                                request,
+                            ))
+                            .await
+                        }
                     }
                 }
                 ListenerKind::Website => {

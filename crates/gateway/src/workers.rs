@@ -3,11 +3,10 @@
 use crate::{
     jobs::{abandoned_uploads, bucket_jobs::BucketJobs, schedule},
     objects::{cluster_access::ClusterAccess, gateway::Gateway, shared::workers::GatewayWorkers},
-    sites::{account, bucket::ReplicationJobs},
 };
 use boxed::boxed;
 use client::admin::JobKind;
-use futures::future::{join, join5};
+use futures::future::{BoxFuture, join, join5};
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -19,11 +18,11 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// The interval between the reports of the remotes.
 const REMOTES_INTERVAL: Duration = Duration::from_secs(3);
 
-/// Applies lifecycle rules, delivers notifications and replicates buckets, together with the cluster's other gateways.
+/// Applies lifecycle rules, delivers notifications and runs the `site_jobs`, together with the cluster's other gateways.
 /// Health reports show the gateway as `name`. Never returns. If the future is dropped, other gateways resume its jobs
 /// within a minute.
 #[boxed]
-pub async fn run(gateway: Gateway, name: String) {
+pub async fn run(gateway: Gateway, name: String, site_jobs: BoxFuture<'static, ()>) {
     // The first jobs must not run without their limits.
     let mut interval = report(&gateway, &name).await;
     let reports = async {
@@ -32,13 +31,13 @@ pub async fn run(gateway: Gateway, name: String) {
             interval = report(&gateway, &name).await;
         }
     };
-    let GatewayWorkers { lifecycle, notifications, replication, .. } = &gateway.workers;
+    let GatewayWorkers { lifecycle, notifications, .. } = &gateway.workers;
     join5(
         join(reports, report_remotes(&gateway, &name)),
         schedule::run(lifecycle.clone(), || BucketJobs::new(&gateway, JobKind::Lifecycle)),
         schedule::run(notifications.clone(), || BucketJobs::new(&gateway, JobKind::Notifications)),
-        schedule::run(replication.clone(), || ReplicationJobs::new(&gateway)),
-        join(account::run(&gateway), abandoned_uploads::run(&gateway)),
+        site_jobs,
+        abandoned_uploads::run(&gateway),
     )
     .await;
 }

@@ -245,7 +245,14 @@ impl GatewayTasks {
         }
         for (api, listener) in self.listeners {
             let stopped = Box::pin(stop.wait());
-            tasks.spawn(gateway::serve_tcp(gateway.clone(), api, listener, stopped, stop.drain));
+            tasks.spawn(gateway::serve_tcp(
+                gateway.clone(),
+                api,
+                sites::REPLICA_API,
+                listener,
+                stopped,
+                stop.drain,
+            ));
         }
         if let Some(tls) = self.settings.tls {
             let stopped = stop.wait();
@@ -258,7 +265,8 @@ impl GatewayTasks {
         }
         if self.runs_jobs {
             // The metadata nodes record the progress of jobs, so jobs can be cancelled at any point.
-            let jobs = gateway::run_jobs(gateway.clone(), name.clone());
+            let jobs =
+                gateway::run_jobs(gateway.clone(), name.clone(), sites::jobs(gateway.clone()));
             let stopped = stop.wait();
             tasks.spawn(async move {
                 tokio::select! {

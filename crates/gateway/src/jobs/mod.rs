@@ -1,4 +1,4 @@
-//! The jobs that gateways share: lifecycle passes and event delivery. `sites` schedules replication in the same way.
+//! The jobs that gateways share: lifecycle passes and event delivery. The crate `sites` schedules replication in the same way.
 //!
 //! Jobs are stored in the metadata. A gateway finds a due job (`schedule`) and leases it for a turn of some
 //! seconds (`lease`). Any gateway can run the next turn.

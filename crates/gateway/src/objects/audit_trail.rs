@@ -153,7 +153,7 @@ impl Gateway {
     }
 
     /// Adds a value that the request sets to its lines.
-    pub(crate) fn note_change(&self, change: &str) {
+    pub fn note_change(&self, change: &str) {
         let Some((_, mut trail)) = self.trail() else { return };
         match &mut trail.changes {
             Some(changes) => changes.extend([", ", change]),
@@ -169,7 +169,7 @@ impl Gateway {
     }
 
     /// Writes a line. In a rejection, a noted denial replaces the action, the resource and the reason.
-    pub(crate) fn audit(&self, mut event: Event<'_>) {
+    pub fn audit(&self, mut event: Event<'_>) {
         if event.kind == Kind::Read {
             event.kind = Kind::of(event.action);
         }
@@ -186,7 +186,7 @@ impl Gateway {
     }
 
     /// Writes the line of the noted denial, if there is one.
-    pub(crate) fn audit_denial(&self) {
+    pub fn audit_denial(&self) {
         if let Some((scope, mut trail)) = self.trail()
             && let Some(denial) = trail.denial.take()
         {
@@ -195,7 +195,7 @@ impl Gateway {
     }
 
     /// Opens the line of an allowed action. A line that is never closed reports an unknown outcome.
-    pub(crate) fn open_audit(&self, event: Event<'_>, which: Which) {
+    pub fn open_audit(&self, event: Event<'_>, which: Which) {
         let Some((_, mut trail)) = self.trail() else { return };
         (trail.has_actions, trail.ends_with_rejection, trail.denial) = (true, false, None);
         trail.key_refusal = None;

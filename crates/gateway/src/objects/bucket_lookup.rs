@@ -65,7 +65,7 @@ impl Gateway {
     }
 
     /// Resolves a global bucket name to its container, through the cache.
-    pub(crate) async fn bucket_by_name(
+    pub async fn bucket_by_name(
         &self,
         name: &ContainerName,
     ) -> Result<Option<Arc<Container>>, Error> {
@@ -83,7 +83,7 @@ impl Gateway {
     }
 
     /// Evicts a bucket that was created or deleted from the caches.
-    pub(crate) fn invalidate_bucket(&self, account: &AccountName, name: &ContainerName) {
+    pub fn invalidate_bucket(&self, account: &AccountName, name: &ContainerName) {
         self.caches.bucket_owners.remove(name);
         self.invalidate_container(account, name);
         self.invalidate_account(account);

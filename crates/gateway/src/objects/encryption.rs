@@ -126,7 +126,7 @@ impl Gateway {
     }
 
     /// Unseals a data key of SSE-S3 or SSE-KMS for the request's sender.
-    pub(crate) async fn open_data_key(
+    pub async fn open_data_key(
         &self,
         sealed: &Encryption,
         key_use: KeyUse<'_>,

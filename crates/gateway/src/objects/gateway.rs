@@ -49,9 +49,9 @@ pub struct Gateway {
 /// The shared state.
 pub struct GatewayState {
     /// Settings.
-    pub(crate) config: Config,
+    pub config: Config,
     /// Clock and randomness.
-    pub(crate) env: GatewayEnv,
+    pub env: GatewayEnv,
     /// The key that signs tokens.
     pub(crate) tokens: TokenKey,
     /// The cache of accounts, containers, users and the cluster map.
@@ -66,7 +66,7 @@ pub struct GatewayState {
     /// The access keys whose use is not reported yet.
     pub(super) key_uses: KeyUses,
     /// The state and the limits of the workers.
-    pub(crate) workers: GatewayWorkers,
+    pub workers: GatewayWorkers,
     pub(crate) providers: Vec<OidcProvider>,
     /// The session tokens that were opened.
     pub(crate) session_tokens: SessionTokenCache,

@@ -70,7 +70,7 @@ impl Gateway {
     }
 
     /// The KMS key that `id` names, if any, through the cache.
-    pub(crate) async fn kms_key_of(&self, id: KeyId) -> Result<Option<Arc<KmsKey>>, Error> {
+    pub async fn kms_key_of(&self, id: KeyId) -> Result<Option<Arc<KmsKey>>, Error> {
         let KeyId::Kms { account, number, version } = id else { return Ok(None) };
         let Some(account) = AccountNumber::new(account) else { return Ok(None) };
         let cache = &self.caches.kms_keys_by_number;
@@ -242,7 +242,7 @@ impl Gateway {
     }
 
     /// Why no upload through this gateway can use a key, if none can.
-    pub(crate) fn unusable_kms_key(&self, key: &KmsKey) -> Option<String> {
+    pub fn unusable_kms_key(&self, key: &KmsKey) -> Option<String> {
         let name = format!("{}:{}", key.account, key.name);
         if !key.enabled {
             return Some(format!(

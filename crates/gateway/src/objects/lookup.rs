@@ -202,7 +202,7 @@ impl Gateway {
     }
 
     /// The key that seals the secrets of access keys and the data keys of objects.
-    pub(crate) async fn master_key(&self) -> Result<&SealingKey, Error> {
+    pub async fn master_key(&self) -> Result<&SealingKey, Error> {
         let fetch = async || self.client.access_keys().master_key(&self.tokens.sealing_key()).await;
         match self.caches.master_key.get_or_try_init(|| Box::pin(fetch())).await {
             // The master key cannot be unsealed because the cluster secret was replaced. That is not the caller's

@@ -91,7 +91,7 @@ impl Gateway {
     }
 
     /// Evicts the users, keys and principals of an account, or of all. A group or policy can affect any number of them.
-    pub(crate) fn invalidate_identities(&self, account: Option<&AccountName>) {
+    pub fn invalidate_identities(&self, account: Option<&AccountName>) {
         self.caches.access_keys.clear(account);
         self.caches.users.clear(account);
         self.caches.principals.clear(account);

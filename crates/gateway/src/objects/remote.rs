@@ -9,10 +9,14 @@ use model::{
     AccountNumber, Identity, IdentityName, Principal,
     sites::{Remote, account_remote, site_user},
 };
-use provider::{ProviderKey, api::ApiClient};
+use provider::{
+    ProviderKey,
+    api::{ApiClient, ApiResult, ListQuery},
+};
 use replication::account::SITE_HEADER;
 use s3::{
     access::{ParsedPrincipal, S3Caller},
+    replication::{LOOP_HEADER, ReplicationConfig},
     signature::SignatureVerifier,
 };
 use std::sync::Arc;
@@ -35,10 +39,20 @@ pub fn bucket_in_path(account: &AccountName, name: &ContainerName) -> String {
     }
 }
 
+/// Checks the key and the bucket of a copy, and that the copy is no loop.
+#[boxed::boxed]
+pub async fn probe_copy(api: ApiClient, config: &ReplicationConfig) -> ApiResult<()> {
+    let prefix = config.common_prefix().to_owned();
+    let query = ListQuery { prefix, limit: Some(1), ..ListQuery::default() };
+    let api = api.with_header(LOOP_HEADER, "copy");
+    api.list(&config.bucket, &query).await.map(drop)
+}
+
 impl Gateway {
     /// The remote of a rule. The gateway's settings go before the stored remotes. The inner error says that there is
     /// none, and does not reveal the remotes of other accounts.
-    pub(crate) async fn remote(
+    #[boxed::boxed]
+    pub async fn remote(
         &self,
         rule_remote: &str,
         account: &AccountName,
@@ -85,7 +99,7 @@ impl Gateway {
     }
 
     /// Creates a client for a remote, with its current key.
-    pub(crate) fn connect(&self, remote: &ResolvedRemote) -> Result<ApiClient, String> {
+    pub fn connect(&self, remote: &ResolvedRemote) -> Result<ApiClient, String> {
         let RemoteConfig { name, region, key, .. } = &remote.config;
         let key = key().map_err(|why| format!("the key of remote {name}: {why}"))?;
         let endpoint = remote.config.endpoint();

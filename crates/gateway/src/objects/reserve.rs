@@ -60,11 +60,7 @@ impl Gateway {
     ///
     /// # Errors
     /// [`Error::SlowDown`] if the sender's share of memory does not free up in time.
-    pub(crate) async fn reserve(
-        &self,
-        owner: Option<&AccountName>,
-        bytes: u64,
-    ) -> Result<(), Error> {
+    pub async fn reserve(&self, owner: Option<&AccountName>, bytes: u64) -> Result<(), Error> {
         if bytes <= UNRESERVED_BYTES {
             return Ok(());
         }
@@ -142,7 +138,7 @@ impl Gateway {
     }
 
     /// Reserves the memory of an upload or download of `length` bytes, which may be unknown.
-    pub(crate) async fn reserve_transfer(
+    pub async fn reserve_transfer(
         &self,
         owner: &AccountName,
         policy: Option<&PolicyName>,

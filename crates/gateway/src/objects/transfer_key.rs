@@ -9,7 +9,8 @@ use replication::{Cipher, Entry, TransferKey};
 
 impl Gateway {
     /// Unseals a data key of SSE-S3 or SSE-KMS for a replication job.
-    pub(crate) async fn open_key_for_job(
+    #[boxed::boxed]
+    pub async fn open_key_for_job(
         &self,
         account: &AccountName,
         container: &ContainerName,
@@ -30,7 +31,8 @@ impl Gateway {
     }
 
     /// Whether a data key is sealed under a master key that the cluster no longer has. Asks no Vault.
-    pub(crate) async fn has_lost_key(&self, sealed: &Encryption) -> Result<bool, Error> {
+    #[boxed::boxed]
+    pub async fn has_lost_key(&self, sealed: &Encryption) -> Result<bool, Error> {
         let id = KeyId::of(sealed);
         let is_built_in = match id {
             KeyId::Kms { .. } => self.kms_key_of(id).await?.is_some_and(|key| key.vault.is_none()),
@@ -41,7 +43,8 @@ impl Gateway {
     }
 
     /// The key that a mirror sends with a version's stored bytes.
-    pub(crate) async fn transfer_key(
+    #[boxed::boxed]
+    pub async fn transfer_key(
         &self,
         account: &AccountName,
         container: &ContainerName,
@@ -60,8 +63,9 @@ impl Gateway {
         }))
     }
 
-    /// Names the KMS key of a version for a replica that understands it, so that it cannot fall back to SSE-S3.
-    pub(crate) async fn name_kms_key(
+    /// Names the KMS key of a version, so that the replica cannot fall back to SSE-S3.
+    #[boxed::boxed]
+    pub async fn name_kms_key(
         &self,
         account: &AccountName,
         container: &ContainerName,
@@ -76,7 +80,8 @@ impl Gateway {
     }
 
     /// The sealed key that a replica stores for an entry. The format stays the source's, because the ciphertext does.
-    pub(crate) async fn seal_transfer_key(
+    #[boxed::boxed]
+    pub async fn seal_transfer_key(
         &self,
         container: &Container,
         entry: &Entry,
@@ -112,7 +117,8 @@ impl Gateway {
     }
 
     /// The wrapping key for a replica's new version: its default KMS key if one is wanted and set, else that of SSE-S3.
-    pub(crate) async fn replica_key(
+    #[boxed::boxed]
+    pub async fn replica_key(
         &self,
         container: &Container,
         object: &ObjectName,

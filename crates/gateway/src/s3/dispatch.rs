@@ -2,7 +2,7 @@
 
 use crate::s3::{
     bucket, bucket_lookup::S3Bucket, call::S3Call, cors, error::S3Result, listing, multipart,
-    object, object_acl, replica,
+    object, object_acl,
 };
 use futures::{
     FutureExt,
@@ -44,9 +44,9 @@ pub fn handler<'a>(call: &'a mut S3Call, bucket: &'a S3Bucket) -> BoxFuture<'a, 
         AbortMultipartUpload => multipart::abort::abort(call, bucket).boxed(),
         ListParts => multipart::list_parts::list(call, bucket).boxed(),
         ListMultipartUploads => multipart::list_uploads::list(call, bucket).boxed(),
-        Replica => replica::serve::serve(call, bucket).boxed(),
         Preflight => ready(cors::preflight(call, bucket)).boxed(),
-        ListBuckets | CreateBucket => {
+        // `serve` handles these itself.
+        ListBuckets | CreateBucket | Replica => {
             let error =
                 Code::InternalError.because("The operation does not apply to an existing bucket.");
             ready(Err(error.into())).boxed()

@@ -5,17 +5,17 @@
 //! - `call` is the request and `body` its verified bytes; `response` and `error` build responses.
 //! - `authorize`, `object_lookup` and `target_rights` authorize the caller, and only then give access to the cluster.
 //! - `bucket`, `object`, `object_acl`, `multipart` and `listing` are the operations; `grants` has the ACLs they set.
-//! - `aliases` translates the IDs of imported versions, and `replica` serves mirrors and imports.
+//! - `aliases` translates the IDs of imported versions, and `site` leads mirrors and imports to the replica API.
 //! - `cors`, `form` and `website` serve browsers.
 //! - `health` serves health checks.
 
 mod aliases;
 pub mod authenticate;
 mod authorize;
-mod body;
+pub mod body;
 mod bucket;
-mod bucket_lookup;
-mod call;
+pub mod bucket_lookup;
+pub mod call;
 mod cors;
 mod dispatch;
 pub mod error;
@@ -30,8 +30,8 @@ mod object;
 mod object_acl;
 mod object_lookup;
 mod rate_limit;
-pub mod replica;
 pub mod response;
 pub mod serve;
+pub mod site;
 mod target_rights;
 pub mod website;

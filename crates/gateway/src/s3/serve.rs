@@ -18,7 +18,8 @@ use crate::{
         call::S3Call,
         cors, dispatch,
         error::{Result, S3Error, S3Result},
-        form, health, memory, rate_limit, replica, response,
+        form, health, memory, rate_limit, response,
+        site::{self, ReplicaApi},
     },
 };
 use audit::{Event, Outcome};
@@ -76,6 +77,7 @@ pub async fn handle(
     gateway: &Gateway,
     info: &RequestInfo,
     other_api: Option<OtherApi>,
+    replica_api: ReplicaApi,
     request: Request<RequestBody>,
 ) -> Response<transport::Body> {
     let from_browser = request.headers().contains_key(header::ORIGIN);
@@ -92,7 +94,7 @@ pub async fn handle(
         Some(OtherApi::Unsupported(api)) => Err(s3::Error::not_implemented(api).into()),
         _ => match route_and_authenticate(gateway, info, request, &mut state).await {
             Ok(mut call) => {
-                let outcome = run(&mut call, &mut state.bucket).await;
+                let outcome = run(&mut call, &mut state.bucket, replica_api).await;
                 if call.selected.is_some() {
                     state.version = call.query.get("versionId").map(str::to_owned);
                     state.action = state.action.and(Some(call.action()));
@@ -200,7 +202,11 @@ async fn route_and_authenticate(
 }
 
 /// Looks the bucket up, and runs the handler.
-async fn run(call: &mut S3Call, resolved_bucket: &mut Option<S3Bucket>) -> S3Result {
+async fn run(
+    call: &mut S3Call,
+    resolved_bucket: &mut Option<S3Bucket>,
+    replica_api: ReplicaApi,
+) -> S3Result {
     if call.route.operation == Operation::PostObject {
         return Box::pin(form::post(call, resolved_bucket)).await;
     }
@@ -224,11 +230,11 @@ async fn run(call: &mut S3Call, resolved_bucket: &mut Option<S3Bucket>) -> S3Res
         rate_limit::throttle_in_account(call).await?;
         return Box::pin(bucket::create::create(call, &name)).await;
     }
-    let bucket = match replica::site::account_of(call).cloned() {
+    let bucket = match site::account_of(call).cloned() {
         Some(account) if call.query.get("cairn-replica") == Some(replication::account::LABEL) => {
-            return Box::pin(replica::account::serve(call, &account)).await;
+            return (replica_api.account)(call, &account).await;
         }
-        Some(account) => Box::pin(replica::site::find_bucket(&call.gateway, &account, &name)).await,
+        Some(account) => Box::pin(site::find_bucket(&call.gateway, &account, &name)).await,
         None => bucket_lookup::require(&call.gateway, &call.caller, &name).await,
     };
     let bucket = resolved_bucket.insert(bucket.map_err(|error| with_host_advice(call, error))?);
@@ -247,8 +253,11 @@ async fn run(call: &mut S3Call, resolved_bucket: &mut Option<S3Bucket>) -> S3Res
     if bucket.may_have_aliases() && call.route.key.is_some() {
         return Box::pin(run_with_aliases(call, bucket)).await;
     }
-    let outcome = dispatch::handler(call, bucket).await;
-    if call.route.operation == Operation::Replica && outcome.is_ok() && !bucket.role.replica {
+    if call.route.operation != Operation::Replica {
+        return dispatch::handler(call, bucket).await;
+    }
+    let outcome = (replica_api.bucket)(call, bucket).await;
+    if outcome.is_ok() && !bucket.role.replica {
         // The cached role is out of date, and would hide the aliases that the session writes.
         call.gateway.invalidate_container(bucket.account(), bucket.name());
     }

@@ -265,12 +265,23 @@ impl Machine {
         let links = self.watch_links(context, Some(client.clone()));
         let gateway = Gateway::new(config, client, context.keys().gateway, dependencies);
         let serve = |protocol, listener| {
-            gateway::serve(gateway.clone(), protocol, listener, pending(), Duration::ZERO)
+            gateway::serve(
+                gateway.clone(),
+                protocol,
+                sites::REPLICA_API,
+                listener,
+                pending(),
+                Duration::ZERO,
+            )
         };
         let swift =
             serve(ListenerKind::Swift, SimListener::bind(PORT).await.map_err(boxed_message)?);
         let s3 = serve(ListenerKind::S3, SimListener::bind(S3_PORT).await.map_err(boxed_message)?);
-        let jobs = gateway::run_jobs(gateway.clone(), self.name().to_owned());
+        let jobs = gateway::run_jobs(
+            gateway.clone(),
+            self.name().to_owned(),
+            sites::jobs(gateway.clone()),
+        );
         let reports = gateway.report_activity(self.name(), Box::pin(pending::<()>()));
         tokio::join!(swift, s3, links, jobs, reports);
         Ok(())

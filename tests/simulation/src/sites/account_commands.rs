@@ -19,12 +19,12 @@ use crate::{
 use bytes::Bytes;
 use client::{InContainer, admin::Role};
 use futures::TryStreamExt;
-use gateway::orders::{Accept, Failover};
 use http::Method;
 use model::{
     AccountName, ContainerLock, ErrorKind, SYSTEM_ACCOUNT, Versioning,
     sites::{AccountMirror, MirrorRole},
 };
+use sites::orders::{Accept, Failover};
 use std::{cell::Cell, time::Duration};
 use tokio::time::sleep;
 use transport::BoxError;
@@ -357,7 +357,7 @@ impl Run<'_> {
             let mut inventory = Inventory::default();
             // A version is saved before it leaves its bucket, so the bucket is read first.
             self.add_objects(site, (&self.account, &BUCKET.parse()?), &mut inventory).await?;
-            for store in gateway::unsent::saved_buckets(client, &self.account).await? {
+            for store in sites::unsent::saved_buckets(client, &self.account).await? {
                 self.add_objects(site, (&SYSTEM_ACCOUNT.parse()?, &store), &mut inventory).await?;
             }
             let users = client.users().list(Some(&self.account)).await?;

@@ -15,11 +15,11 @@ use crate::{
 };
 use bytes::Bytes;
 use futures::future::{join_all, join3};
-use gateway::orders::{Accept, Account};
 use model::{
     AccountName, ContainerName, ReplicationMode, Sealed,
     sites::{AccountMirror, MirrorRole, Remote},
 };
+use sites::orders::{Accept, Account};
 use std::{cell::Cell, time::Duration};
 use transport::BoxError;
 

@@ -1,4 +1,4 @@
-//! `cairn replication` for a whole account. `gateway::orders` has the procedures.
+//! `cairn replication` for a whole account. `sites::orders` has the procedures.
 
 use super::{account_view::AccountView, bucket::order_error, verify};
 use crate::{
@@ -8,8 +8,8 @@ use crate::{
 };
 use anyhow::{Result, bail};
 use client::Client;
-use gateway::orders::{Accept, Account, Failover, Outcome};
 use model::{AccountName, SYSTEM_ACCOUNT};
+use sites::orders::{Accept, Account, Failover, Outcome};
 use std::time::{Duration, UNIX_EPOCH};
 
 const UNFENCE_TIMEOUT: Duration = Duration::from_secs(600);
@@ -89,12 +89,12 @@ async fn show(account: &Account<'_>, outcome: Outcome, output: Output) -> Result
         outcome.steps,
     );
     view.local_changes = account.local_changes(&outcome.mirror).await.map_err(order_error)?;
-    view.saved = gateway::unsent::saved_buckets(client, name).await?;
+    view.saved = sites::unsent::saved_buckets(client, name).await?;
     for store in &view.saved {
         if client.show_container(&SYSTEM_ACCOUNT.parse()?, store).await?.lock.is_some() {
             view.saved_with_locks.push(store.clone());
         }
-        if gateway::unsent::has_deletions(client, store).await? {
+        if sites::unsent::has_deletions(client, store).await? {
             view.saved_with_deletions.push(store.clone());
         }
     }

@@ -2,8 +2,8 @@
 
 use crate::output::{Output, printable};
 use client::{Client, admin::Replication};
-use gateway::orders::{self, OrderError};
 use model::{AccountName, ContainerName, ErrorKind, ReplicationStatus, Subject};
+use sites::orders::{self, OrderError};
 
 pub struct Bucket {
     pub client: Client,

@@ -11,8 +11,8 @@ use crate::{
 };
 use anyhow::{Context, Result};
 use client::Error;
-use gateway::{orders::SiteHealth, unsent::FormerSource};
 use model::{ErrorKind, SYSTEM_ACCOUNT, Subject, UserName};
+use sites::{orders::SiteHealth, unsent::FormerSource};
 
 pub async fn accept(bucket: &Bucket, user: &str, discard: bool, save: bool) -> Result<()> {
     let Bucket { client, replication, account, name, output, .. } = bucket;

@@ -11,8 +11,8 @@ use crate::{
     output::{printable, words::format_count},
 };
 use anyhow::{Result, ensure};
-use gateway::orders::{activity, is_stuck};
 use model::{ErrorKind, PauseReason, ReplicationMode, ReplicationStatus};
+use sites::orders::{activity, is_stuck};
 use std::time::Duration;
 
 pub async fn start(bucket: &Bucket, args: &StartArgs) -> Result<()> {

@@ -12,8 +12,8 @@ use crate::{
 };
 use anyhow::{Result, ensure};
 use client::Client;
-use gateway::orders::activity;
 use model::{AccountName, ChangesQuery};
+use sites::orders::activity;
 use std::time::Duration;
 
 pub async fn list(

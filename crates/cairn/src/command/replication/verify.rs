@@ -12,9 +12,9 @@ use crate::{
     },
 };
 use anyhow::Result;
-use gateway::orders::{Account, BucketVerdict};
 use model::{ContainerName, ReplicationMode};
 use serde::Serialize;
+use sites::orders::{Account, BucketVerdict};
 use std::time::Duration;
 
 /// The result for a whole account, for `--json`.

@@ -1,13 +1,12 @@
 //! A bucket's replication rule, and the rejection of loops.
 
 use crate::{
-    objects::cluster_access::ClusterAccess,
+    objects::{cluster_access::ClusterAccess, remote::probe_copy},
     s3::{
         bucket_lookup::{self, S3Bucket},
         call::S3Call,
         error::Result,
     },
-    sites::bucket::copy,
 };
 use model::{Action, ReplicationMode};
 use provider::api::ApiClient;
@@ -108,7 +107,7 @@ async fn rejection(
         let error = replication::Session::probe(api, &config.bucket).await.err()?;
         return (error.kind != replication::ErrorKind::Unavailable).then_some(error.message);
     }
-    let error = copy::probe(api, config).await.err()?;
+    let error = probe_copy(api, config).await.err()?;
     (!error.is_transient()).then(|| error.to_string())
 }
 
