@@ -17,18 +17,18 @@
 //! - Key `00 10` holds the partition's [`StateTimes`] in postcard's encoding. Only an offline backup has this record,
 //!   because its partitions may differ in age.
 
-mod agreement;
 mod export;
 mod live;
 mod offline;
 mod restore;
 mod schedule;
 
+pub use crate::consensus::raft::{MAX_BATCH, sequence};
 pub use offline::{
     ChosenPartition, DirectorySummary, Generation, LogPosition, MAX_IDLE_TIME, OfflineSource,
     PartitionState, Replica, SourceSummary, StateTimes, Voter, write_backup,
 };
-pub use restore::{RestoreSource, RestoredNode, check_is_empty, restore};
+pub use restore::{RestoreSource, RestoredStores, check_is_empty};
 pub use schedule::BackupSchedule;
 
 use crate::{

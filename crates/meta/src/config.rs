@@ -152,7 +152,7 @@ impl Config {
     }
 
     /// The policies of a new cluster: the built-in ones and the operator's.
-    pub(crate) fn all_policies(&self) -> Vec<Policy> {
+    pub fn all_policies(&self) -> Vec<Policy> {
         let is_replaced =
             |built_in: &Policy| self.policies.iter().any(|own| own.name == built_in.name);
         let mut policies: Vec<_> =

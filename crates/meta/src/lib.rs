@@ -18,7 +18,7 @@
 //! | `consensus` | partitions as Raft groups: proposing commands and reading state |
 //! | `node` | a node's replicas and shared state, the cluster map, and calls to chunk servers |
 //! | `startup` | bootstrap, joining, admission, the address check, and the conversion of older stores |
-//! | [`backup`] | backup and restore |
+//! | [`backup`] | backups, and a new node from one |
 //! | `worker` | the background work that writes and the node itself need, and the status reports |
 //! | `service` | the gRPC services |
 //! | [`packs`] | the interface to the packer of small objects |
@@ -41,6 +41,16 @@ mod tests;
 pub mod upkeep;
 mod worker;
 
+/// The commands that convert an older store, for a restore.
+pub mod conversion {
+    pub use crate::{
+        startup::conversion::commands::{
+            UNRECORDED_DECLARATION_MARKS, for_data_partition, for_directory, needs_grantees,
+        },
+        storage::grant_scan::{Accounts, GrantScan},
+    };
+}
+
 /// Copies of a single server's metadata on its data disks.
 pub mod copies {
     pub use crate::{
@@ -58,7 +68,6 @@ pub use model::{Clock, Random};
 pub use node::Node;
 pub use seams::{OpenStores, PartitionStores, Seams};
 pub use service::Services;
-pub use startup::conversion::commands::UNRECORDED_DECLARATION_MARKS;
 pub use storage::{
     identity::{cluster_of, has_peers, is_new, may_have_metadata, partitions_of},
     pre_upgrade_copy::copy_before_upgrade,

@@ -2,11 +2,13 @@
 //!
 //! `sources` reads all of them, `choice` takes the newest state of each partition, and `doubts` asks what may be newer
 //! still. The result is a [`Plan`], or a [`Refusal`]. The chosen partitions become one backup file, which is restored
-//! like any other.
+//! like any other: `new_node` loads it, and `agreement` mends what partitions of different ages disagree on.
 
+mod agreement;
 mod choice;
 mod doubts;
 mod evidence;
+mod new_node;
 mod plan;
 mod refusal;
 mod running;
@@ -17,6 +19,7 @@ mod tests;
 mod volumes;
 
 pub use meta::backup::MAX_IDLE_TIME;
+pub use new_node::{RestoredNode, write_node};
 pub use plan::{PartitionPlan, Plan};
 pub use refusal::Refusal;
 
@@ -30,7 +33,7 @@ use doubts::Purpose;
 use futures::future::BoxFuture;
 use meta::{
     Seams,
-    backup::{self, ChosenPartition, RestoreSource, RestoredNode},
+    backup::{self, ChosenPartition, RestoreSource},
     copies::FoundCopy,
 };
 use serde::Serialize;
@@ -136,7 +139,7 @@ pub async fn restore(
     drop(sources);
     let PreparedBackup { file, plan, copy } = prepared?;
     notes(&format!("restoring into {} ...", config.data_dir.display()));
-    let node = backup::restore(RestoreSource::Backup(&file), config, &environment.seams).await?;
+    let node = write_node(RestoreSource::Backup(&file), config, &environment.seams).await?;
     Ok(Restored { node, plan: Some(plan), copy })
 }
 
@@ -171,8 +174,7 @@ pub async fn restore_without_backup(
     let (cluster, volumes) = sources::cluster_of_volumes(sources, environment, notes).await?;
     let config = config(volumes);
     notes(&format!("restoring into {} ...", config.data_dir.display()));
-    let node =
-        backup::restore(RestoreSource::Nothing(cluster), &config, &environment.seams).await?;
+    let node = write_node(RestoreSource::Nothing(cluster), &config, &environment.seams).await?;
     Ok(Restored { node, plan: None, copy: None })
 }
 

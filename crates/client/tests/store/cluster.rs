@@ -180,9 +180,13 @@ impl StoreFixture {
         if let Some(backup) = backup {
             let file = dir.path().join("backup");
             std::fs::write(&file, backup).unwrap();
-            meta::backup::restore(meta::backup::RestoreSource::Backup(&file), &config, &seams)
-                .await
-                .unwrap();
+            recovery::restore::write_node(
+                meta::backup::RestoreSource::Backup(&file),
+                &config,
+                &seams,
+            )
+            .await
+            .unwrap();
         }
         let (node, _) = Node::open(config, seams, keys.clone()).await.unwrap();
         let disk = Arc::new(VolumeDisk::default());

@@ -1,13 +1,11 @@
-//! Creates a new single-node cluster from a backup.
+//! Creates a new single-node cluster from a backup, in two steps. Between them, the crate `recovery` edits the stores.
 //!
 //! The node gets a new id, the old cluster's id, and a new generation. `node.json` is written last, so an
 //! interrupted restore does not leave a usable node.
 
-use super::{
-    BackupReader, StateTimes, VerifiedBackup, agreement::StateEditor, check, offline::TIMES_KEY,
-};
+use super::{BackupReader, StateTimes, VerifiedBackup, check, offline::TIMES_KEY};
 use crate::{
-    Config, Error, Seams,
+    Config, Error, PartitionStores, Seams,
     consensus::raft::{self, LogStore, SnapshotDir},
     node::open_log,
     storage::{copies::CopyRecord, identity::NodeIdentity},
@@ -16,8 +14,6 @@ use boxed::boxed;
 use disk::Disk;
 use kvstore::Store;
 use model::{ClusterId, NodeId, PartitionId};
-use serde::Serialize;
-use state::{Command, Failure, InitCluster};
 use std::{collections::BTreeMap, io, path::Path, sync::Arc};
 
 /// How far this host's clock may be behind the backup's time, in microseconds.
@@ -32,91 +28,96 @@ pub enum RestoreSource<'a> {
     Nothing(ClusterId),
 }
 
-/// A node that was restored.
-#[derive(Debug, Clone, Serialize)]
-pub struct RestoredNode {
+/// The state stores of a restore, which have no log yet.
+pub struct RestoredStores {
     pub cluster: ClusterId,
-    /// The cluster's new generation ("era" in JSON).
-    pub era: u64,
     /// The backup, if there was one.
     pub backup: Option<VerifiedBackup>,
-    /// Messages for the operator about partitions of different ages that disagreed. Each says what the restore changed
-    /// or could not mend, and gives a remedy. Their number is bounded.
-    pub disagreements: Vec<String>,
+    /// The node that they will belong to.
+    pub node: model::Node,
+    pub stores: BTreeMap<PartitionId, Arc<dyn Store>>,
+    /// The time of each partition's state.
+    pub times: BTreeMap<PartitionId, u64>,
+    partitions: u32,
+    /// Keeps the stores' directory open.
+    _all_stores: Arc<dyn PartitionStores>,
 }
 
-/// Writes the data directory of `config`, which must be empty.
-///
-/// # Errors
-/// The directory is not empty, the backup is damaged or of a newer release, or the clock is behind it.
-#[boxed]
-pub async fn restore(
-    restore_source: RestoreSource<'_>,
-    config: &Config,
-    seams: &Seams,
-) -> Result<RestoredNode, Error> {
-    let disk = &*seams.disk;
-    let dir = &config.data_dir;
-    let now = (seams.clock)();
-    let write_failed = |source| Error::Io { action: "write", path: dir.clone(), source };
-    check_is_empty(disk, dir)?;
-    let (cluster, backup) = match restore_source {
-        RestoreSource::Backup(path) => {
-            let backup = verify_backup_and_clock(path, seams)?;
-            (backup.header.cluster, Some(backup))
-        }
-        RestoreSource::Nothing(cluster) => (cluster, None),
-    };
-    let partitions = backup.map_or(config.partitions, |backup| backup.header.partitions);
-    let node = model::Node {
-        id: NodeId(u64::from_le_bytes(seams.random_bytes()).max(1)),
-        address: config.address.clone(),
-    };
-
-    let all_stores = seams.stores.open(&dir.join("state"))?;
-    let mut stores = BTreeMap::new();
-    for id in (0..=partitions).map(PartitionId) {
-        stores.insert(id, all_stores.partition(&format!("p{id}"))?);
-    }
-    let backup_times = match restore_source {
-        RestoreSource::Backup(path) => {
-            fill_stores(BackupReader::open(disk, path)?, &stores).map_err(write_failed)?
-        }
-        RestoreSource::Nothing(_) => stores.keys().map(|id| (*id, 0)).collect(),
-    };
-
-    let unusable =
-        |failure: Failure| Error::Identity { path: dir.clone(), why: failure.to_string() };
-    let mut editor = StateEditor::new(stores, now).map_err(unusable)?;
-    if backup.is_none() {
-        let init = InitCluster {
-            cluster,
-            nodes: vec![node.clone()],
-            partitions,
-            policies: config.all_policies(),
-            default_policy: config.default_policy.clone(),
+impl RestoredStores {
+    /// Fills the stores in the data directory of `config`, which must be empty.
+    ///
+    /// # Errors
+    /// The directory is not empty, the backup is damaged or of a newer release, or the clock is behind it.
+    pub fn load(
+        restore_source: RestoreSource<'_>,
+        config: &Config,
+        seams: &Seams,
+    ) -> Result<Self, Error> {
+        let disk = &*seams.disk;
+        let dir = &config.data_dir;
+        let write_failed = |source| Error::Io { action: "write", path: dir.clone(), source };
+        check_is_empty(disk, dir)?;
+        let (cluster, backup) = match restore_source {
+            RestoreSource::Backup(path) => {
+                let backup = verify_backup_and_clock(path, seams)?;
+                (backup.header.cluster, Some(backup))
+            }
+            RestoreSource::Nothing(cluster) => (cluster, None),
         };
-        editor.apply(PartitionId::DIRECTORY, Command::InitCluster(init)).map_err(unusable)?;
-    }
-    let disagreements = editor.begin_recovery(&node, &backup_times).map_err(unusable)?;
+        let partitions = backup.map_or(config.partitions, |backup| backup.header.partitions);
+        let node = model::Node {
+            id: NodeId(u64::from_le_bytes(seams.random_bytes()).max(1)),
+            address: config.address.clone(),
+        };
 
-    // Each partition becomes a Raft group of one node, whose log continues after the editor's commands.
-    let wal = open_log(config, seams).await?;
-    let index = editor.last_index();
-    for (id, store) in &editor.stores {
-        let snapshots = SnapshotDir::open(seams.disk.clone(), dir.join(format!("snapshots/p{id}")))
-            .map_err(write_failed)?;
-        let log = LogStore::new(node.id.0, id.0, wal.clone());
-        raft::create_group(&node, index, &**store, &snapshots, log).await.map_err(write_failed)?;
+        let all_stores = seams.stores.open(&dir.join("state"))?;
+        let mut stores = BTreeMap::new();
+        for id in (0..=partitions).map(PartitionId) {
+            stores.insert(id, all_stores.partition(&format!("p{id}"))?);
+        }
+        let times = match restore_source {
+            RestoreSource::Backup(path) => {
+                fill_stores(BackupReader::open(disk, path)?, &stores).map_err(write_failed)?
+            }
+            RestoreSource::Nothing(_) => stores.keys().map(|id| (*id, 0)).collect(),
+        };
+        Ok(Self { cluster, backup, node, stores, times, partitions, _all_stores: all_stores })
     }
-    wal.close()
-        .await
-        .map_err(|source| Error::Log { path: dir.join("log"), source: source.into() })?;
-    CopyRecord::restored(editor.generation).save(disk, dir)?;
-    let mut identity = NodeIdentity::new(node.id, partitions);
-    identity.cluster = Some(cluster);
-    identity.save(disk, dir)?;
-    Ok(RestoredNode { cluster, era: editor.generation, backup, disagreements })
+
+    /// Makes each partition a Raft group of one node, whose log continues after `index`.
+    ///
+    /// # Errors
+    /// The data directory cannot be written.
+    #[boxed]
+    pub async fn create_node(
+        &self,
+        generation: u64,
+        index: u64,
+        config: &Config,
+        seams: &Seams,
+    ) -> Result<(), Error> {
+        let disk = &*seams.disk;
+        let dir = &config.data_dir;
+        let node = &self.node;
+        let write_failed = |source| Error::Io { action: "write", path: dir.clone(), source };
+        let wal = open_log(config, seams).await?;
+        for (id, store) in &self.stores {
+            let snapshots =
+                SnapshotDir::open(seams.disk.clone(), dir.join(format!("snapshots/p{id}")))
+                    .map_err(write_failed)?;
+            let log = LogStore::new(node.id.0, id.0, wal.clone());
+            raft::create_group(node, index, &**store, &snapshots, log)
+                .await
+                .map_err(write_failed)?;
+        }
+        wal.close()
+            .await
+            .map_err(|source| Error::Log { path: dir.join("log"), source: source.into() })?;
+        CopyRecord::restored(generation).save(disk, dir)?;
+        let mut identity = NodeIdentity::new(node.id, self.partitions);
+        identity.cluster = Some(self.cluster);
+        identity.save(disk, dir)
+    }
 }
 
 /// Creates the data directory of a restore, or checks that it is empty.

@@ -23,25 +23,21 @@ use std::collections::BTreeSet;
 const PAGE_ACCOUNTS: u32 = 1000;
 
 /// The names that the scan has found.
-pub(crate) type Accounts = BTreeSet<AccountName>;
+pub type Accounts = BTreeSet<AccountName>;
 
 /// Where the scan of a data partition continues. It reads the accounts, then the containers, then the objects.
-pub(crate) enum GrantScan {
+pub enum GrantScan {
     Accounts(String),
     Containers(Option<ContainerId>),
     Objects(Vec<u8>),
 }
 
 impl GrantScan {
-    pub(crate) const START: Self = Self::Accounts(String::new());
+    pub const START: Self = Self::Accounts(String::new());
 
     /// Reads one page, and adds the accounts that its grants name to `named`. Returns `None` at the end of the
     /// partition.
-    pub(crate) fn step(
-        self,
-        view: &dyn Read,
-        named: &mut Accounts,
-    ) -> Result<Option<Self>, Failure> {
+    pub fn step(self, view: &dyn Read, named: &mut Accounts) -> Result<Option<Self>, Failure> {
         Ok(match self {
             Self::Accounts(marker) => match collect_from_accounts(view, &marker, named)? {
                 Some(next) => Some(Self::Accounts(next)),

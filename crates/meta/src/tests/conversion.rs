@@ -2,8 +2,9 @@
 
 use super::harness::{NodeCluster, RunningNode, close_all, data_partition, retry, within};
 use crate::{
-    Node, UNRECORDED_DECLARATION_MARKS, consensus::partition::Partition,
-    startup::conversion::commands,
+    Node,
+    consensus::partition::Partition,
+    startup::conversion::commands::{self, UNRECORDED_DECLARATION_MARKS},
 };
 use futures::future::join_all;
 use model::{

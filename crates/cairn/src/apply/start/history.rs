@@ -175,7 +175,7 @@ mod tests {
 
     #[test]
     fn the_marks_of_a_conversion_hold_for_one_start_of_each_role() {
-        let marks = meta::UNRECORDED_DECLARATION_MARKS;
+        let marks = meta::conversion::UNRECORDED_DECLARATION_MARKS;
         let mut stored =
             Properties::from(marks.map(|(key, value)| (key.to_owned(), value.to_owned())));
         for role in ["server", "gateway"] {

@@ -23,12 +23,12 @@ pub const UNRECORDED_DECLARATION_MARKS: [(&str, &str); 2] =
     [("set:b6e5028033", "acc8a7699a"), ("set:66f3082092", "acc8a7699a")];
 
 /// Whether the conversion of a directory at `level` needs the accounts that the data partitions name in grants.
-pub(crate) fn needs_grantees(level: u32) -> bool {
+pub fn needs_grantees(level: u32) -> bool {
     level < SUSPENSIONS
 }
 
 /// Suspends the grants to each of the `grantees` that has no user and no IAM role, and raises the level to `target`.
-pub(crate) fn for_directory(grantees: Accounts, target: u32) -> Vec<Command> {
+pub fn for_directory(grantees: Accounts, target: u32) -> Vec<Command> {
     let mut commands = Vec::new();
     for accounts in Vec::from_iter(grantees).chunks(ACCOUNTS_PER_COMMAND) {
         commands.push(Command::SuspendUnusedGrants(accounts.to_vec()));
@@ -38,7 +38,7 @@ pub(crate) fn for_directory(grantees: Accounts, target: u32) -> Vec<Command> {
 }
 
 /// Raises a partition from `level` to `target`. `system_account` is given for the partition that stores it.
-pub(crate) fn for_data_partition(
+pub fn for_data_partition(
     level: u32,
     system_account: Option<AccountName>,
     target: u32,

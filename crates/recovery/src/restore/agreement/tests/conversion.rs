@@ -4,7 +4,8 @@ use super::{
     history::{DIRECTORY, PARTITIONS, Stores, partition_of},
     restored_node,
 };
-use crate::{UNRECORDED_DECLARATION_MARKS, backup::agreement::StateEditor};
+use crate::restore::agreement::StateEditor;
+use meta::conversion::UNRECORDED_DECLARATION_MARKS;
 use model::{AccountName, PartitionId, Properties, SYSTEM_ACCOUNT, level};
 use state::{Command, read};
 

@@ -2,7 +2,7 @@
 //!
 //! The partitions may come from different sources, so any of them may be days older than another. Each submodule mends
 //! one kind of record that refers to another partition. No mend loses a version, grants a right, or hands anybody
-//! another account's bucket. `DECISIONS.md` of the crate `recovery` has a table of all such records.
+//! another account's bucket. This crate's `DECISIONS.md` has a table of all such records.
 
 mod accounts;
 mod editor;

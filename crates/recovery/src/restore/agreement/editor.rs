@@ -5,18 +5,17 @@
 //! lacks. *Log time* is the timestamp of a partition's commands. It never goes back, so it can be ahead of the clock.
 
 use super::notes::Notes;
-use crate::{
-    consensus::raft::{self, MAX_BATCH},
-    startup::conversion::commands,
-    storage::grant_scan::{Accounts, GrantScan},
-};
 use kvstore::{Change, Read, Store};
+use meta::{
+    backup::{self, MAX_BATCH},
+    conversion::{self, Accounts, GrantScan},
+};
 use model::{AccountName, ClusterMap, Node, PartitionId, SYSTEM_ACCOUNT, clock::is_future, level};
 use state::{BeginRecovery, Command, Entry, Failure, read};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// Applies commands to the stores, in place of a log.
-pub(in crate::backup) struct StateEditor {
+pub(in crate::restore) struct StateEditor {
     pub stores: BTreeMap<PartitionId, Arc<dyn Store>>,
     /// The number of the generation that the restore begins.
     pub generation: u64,
@@ -85,7 +84,7 @@ impl StateEditor {
     /// The number of the next command, which is unique and serves as a revision.
     pub(super) fn next_sequence(&mut self) -> u64 {
         self.commands += 1;
-        raft::sequence(self.last_index(), self.commands as usize % MAX_BATCH)
+        backup::sequence(self.last_index(), self.commands as usize % MAX_BATCH)
     }
 
     /// Converts every partition, and begins its recovery. Returns the cluster map of the source.
@@ -126,15 +125,15 @@ impl StateEditor {
             let system: AccountName = SYSTEM_ACCOUNT.parse()?;
             let has_system_account = map.slots.partition_of(system.slot()) == id;
             let system_account = has_system_account.then_some(system);
-            return Ok(commands::for_data_partition(level, system_account, level::HIGHEST));
+            return Ok(conversion::for_data_partition(level, system_account, level::HIGHEST));
         }
         let mut grantees = Accounts::new();
-        if commands::needs_grantees(level) {
+        if conversion::needs_grantees(level) {
             for partition in &map.partitions {
                 grantees.append(&mut self.grantees(partition.id)?);
             }
         }
-        Ok(commands::for_directory(grantees, level::HIGHEST))
+        Ok(conversion::for_directory(grantees, level::HIGHEST))
     }
 
     /// The time up to which a partition counts as complete. The recovery puts back the objects that were uploaded
