@@ -12,7 +12,7 @@ from support.forms import FLAG, load, send
 from support.store import Store
 from support.waiting import wait_until
 
-PAGES = Path(__file__).parents[2] / "crates/gateway/src/console/pages"
+PAGES = Path(__file__).parents[2] / "crates/console/src/pages"
 
 # No field accepts this, and it would end any attribute or element that did not escape it.
 ODD = "\"'></textarea><b>&amp; /\t"

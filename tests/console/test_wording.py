@@ -21,7 +21,7 @@ def literals(path):
 
 def test_each_flag_in_the_advice_has_words_for_a_browser():
     """A message that names a flag outside of a command needs a phrase in the console's `wording.rs`."""
-    phrases = [text.replace("{}", "\0") for text in literals(CRATES / "gateway/src/console/wording.rs")]
+    phrases = [text.replace("{}", "\0") for text in literals(CRATES / "console/src/wording.rs")]
     phrases = [phrase for phrase in phrases if FLAG.search(phrase)]
     advice, unknown = CRATES / "diagnosis/src", []
     for path in advice.rglob("*.rs"):

@@ -17,7 +17,7 @@ const DURATIONS: &str = "CALL_TIMEOUT COPY_TIMEOUT QUEUE_TIMEOUT REQUEST_TIMEOUT
 const EXEMPT_FILES: &str = "cairn/src/command/auth/iam/check.rs cairn/src/command/data/object/tree/upload.rs \
     cairn/src/manual cairn/src/minio/variables.rs \
     chunk/src/volume/startup.rs client/src/credentials.rs \
-    client/src/rpc/metadata.rs gateway/src/console/reply.rs import/src/settings.rs \
+    client/src/rpc/metadata.rs console/src/reply.rs import/src/settings.rs \
     meta/src/node/login_throttle.rs meta/src/worker/status.rs model/src/auth/user.rs \
     model/src/cluster/location.rs model/src/data/chunk.rs model/src/id.rs model/src/policy.rs \
     model/src/trace.rs python/src/connector.rs s3/src/access/policy/actions.rs \

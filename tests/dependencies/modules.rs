@@ -11,7 +11,7 @@ use std::{
 const LAYERS: [(&str, &str); 5] = [
     (
         "gateway",
-        "env < http < config < objects < jobs < workers swift s3 < iam < sts < console < serve",
+        "env < http < config < objects < jobs < workers swift s3 < iam public < sts < serve",
     ),
     ("sites", "source_settings stored_data < replica < account bucket < orders api"),
     (

@@ -32,7 +32,7 @@ SEPARATE_CRATES = {"object-store", "python"}
 CRATES = sorted({path.parent.name for path in TREE.glob("crates/*/Cargo.toml")} - SEPARATE_CRATES)
 
 # The folders that CI gives to pytest. A suite that shares its name with a crate is written with a slash.
-PYTEST_SUITES = ["manual", "swift", "sites/", "rights", "s3/", "operating", "clients", "console", "released"]
+PYTEST_SUITES = ["manual", "swift", "sites/", "rights", "s3/", "operating", "clients", "console/", "released"]
 
 SUITES = ["cluster", "simulation", *PYTEST_SUITES]
 

@@ -141,7 +141,7 @@ pub struct S3Config {
 
 impl S3Config {
     /// The URL with which links begin, if the operator has set one.
-    pub(crate) fn url_for_links(&self) -> Option<&str> {
+    pub fn url_for_links(&self) -> Option<&str> {
         self.public_url.as_deref().or(self.link_url.as_deref())
     }
 

@@ -34,7 +34,7 @@ impl GatewayEnv {
     }
 
     /// The current time in seconds since 1970.
-    pub(crate) fn now_seconds(&self) -> u64 {
+    pub fn now_seconds(&self) -> u64 {
         self.now_micros() / 1_000_000
     }
 

@@ -1,4 +1,4 @@
-//! The HTTP gateway: the S3 and OpenStack Swift APIs and the console, built on the client library.
+//! The HTTP gateway: the S3 and OpenStack Swift APIs, built on the client library.
 //!
 //! A [`Gateway`] is stateless: users, settings and data are in the cluster, and tokens are signed. Its caches
 //! (`objects::shared::caches`) can be dropped at any time, so any number of gateways can serve a cluster. Gateways use
@@ -11,23 +11,25 @@
 //! - `http`: HTTP building blocks, independent of the cluster and of the protocols.
 //! - `objects`: protocol-independent reading, writing and deleting of objects and versions.
 //! - `jobs`: lifecycle rules and notifications. `workers` runs these and the jobs of the crate `sites`.
-//! - `console`: the web console.
 //! - `iam`: the IAM API, and the query protocol that STS shares.
 //! - `s3`: the S3 handlers. The crate `s3` has the protocol's pure functions.
 //! - `sts`: temporary keys.
 //! - `swift`: the Swift handlers.
+//! - `public`: whether any API opens a bucket to strangers.
+//!
+//! The crates `sites` and `console` build on the public modules.
 #![forbid(unsafe_code)]
 
 mod config;
-mod console;
 mod env;
 pub mod http;
-mod iam;
+pub mod iam;
 pub mod jobs;
 pub mod objects;
+mod public;
 pub mod s3;
 mod serve;
-mod sts;
+pub mod sts;
 pub mod swift;
 mod workers;
 
@@ -45,7 +47,6 @@ pub use config::{
     OperatorPair, RateLimits, RemoteConfig, ReplicationTuning, S3Config, SingleSignOnConfig,
     VaultConfig, WebhookConfig,
 };
-pub use console::public_apis;
 pub use env::GatewayEnv;
 pub use model::{Clock, Random};
 pub use objects::{
@@ -54,5 +55,6 @@ pub use objects::{
     internal_metadata, resolve,
     shared::level::NotReadyError,
 };
-pub use serve::{ListenerKind, serve, serve_tcp};
+pub use public::public_apis;
+pub use serve::{ConsoleHandler, ListenerKind, serve, serve_tcp};
 pub use workers::run as run_jobs;

@@ -1,7 +1,6 @@
 //! Serves a listener with one of the gateway's APIs.
 
 use crate::{
-    console,
     http::{
         headers,
         linger::RequestBody,
@@ -20,10 +19,11 @@ use crate::{
 };
 use ::s3::route::OtherApi;
 use boxed::boxed;
-use http::{Request, StatusCode, header::ORIGIN};
+use futures::future::BoxFuture;
+use http::{Request, Response, StatusCode, header::ORIGIN};
 use http_body::Body;
 use model::Protocol;
-use std::{future::Future, time::Duration};
+use std::{future::Future, sync::Arc, time::Duration};
 use transport::Listener;
 
 /// The API that a listener serves.
@@ -41,24 +41,38 @@ pub enum ListenerKind {
     Console,
 }
 
+/// Answers the requests to the console, whose crate is above this one.
+pub type ConsoleHandler = Arc<
+    dyn for<'a> Fn(
+            &'a Gateway,
+            &'a RequestInfo,
+            Request<RequestBody>,
+        ) -> BoxFuture<'a, Response<transport::Body>>
+        + Send
+        + Sync,
+>;
+
 /// [`serve`] without generics, so that the gateway's code is compiled in this crate rather than in the caller's.
 #[boxed]
 pub async fn serve_tcp(
     gateway: Gateway,
     kind: ListenerKind,
     replica_api: ReplicaApi,
+    console: Option<ConsoleHandler>,
     listener: tokio::net::TcpListener,
-    shutdown: futures::future::BoxFuture<'static, ()>,
+    shutdown: BoxFuture<'static, ()>,
     drain_timeout: Duration,
 ) {
-    serve(gateway, kind, replica_api, listener, shutdown, drain_timeout).await;
+    serve(gateway, kind, replica_api, console, listener, shutdown, drain_timeout).await;
 }
 
-/// Serves connections until `shutdown` completes, as [`transport::accept`] does.
+/// Serves connections until `shutdown` completes, as [`transport::accept`] does. Only the console's listener
+/// needs `console`.
 pub async fn serve(
     gateway: Gateway,
     kind: ListenerKind,
     replica_api: ReplicaApi,
+    console: Option<ConsoleHandler>,
     listener: impl Listener<Io: ClientConnection>,
     shutdown: impl Future<Output = ()>,
     drain_timeout: Duration,
@@ -89,14 +103,13 @@ pub async fn serve(
         protocol,
         activity: gateway.activity.clone(),
     };
-    let console_state = console::ConsoleState::default();
     let handler = move |info: RequestInfo, mut request: Request<RequestBody>| {
         let progress = request.body().progress.clone();
         let scope = RequestScope::new(&info, protocol, progress, &gateway.config.audit);
         request.body_mut().pace = Some(scope.clone());
         let reservation = MemoryReservation::new(info.remote);
         let gateway = gateway.for_request(&scope, &reservation, request.extensions_mut().remove());
-        let console_state = console_state.clone();
+        let console = console.clone();
         async move {
             let mut response = match kind {
                 ListenerKind::Swift => {
@@ -137,7 +150,8 @@ pub async fn serve(
                     Box::pin(s3::website::handle(&gateway, &info, request)).await
                 }
                 ListenerKind::Console => {
-                    Box::pin(console::handle(&gateway, console_state, &info, request)).await
+                    let handle = console.expect("the console's listener has a handler");
+                    handle(&gateway, &info, request).await
                 }
             };
             if response.status() == StatusCode::FORBIDDEN {

@@ -245,10 +245,12 @@ impl GatewayTasks {
         }
         for (api, listener) in self.listeners {
             let stopped = Box::pin(stop.wait());
+            let console = (api == ListenerKind::Console).then(console::handler);
             tasks.spawn(gateway::serve_tcp(
                 gateway.clone(),
                 api,
                 sites::REPLICA_API,
+                console,
                 listener,
                 stopped,
                 stop.drain,

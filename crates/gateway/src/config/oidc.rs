@@ -83,7 +83,7 @@ impl OidcConfig {
 }
 
 impl SingleSignOnConfig {
-    pub(crate) fn role_names(&self) -> Result<Vec<IdentityName>, model::Error> {
+    pub fn role_names(&self) -> Result<Vec<IdentityName>, model::Error> {
         self.roles.iter().map(|role| IdentityName::parse(IdentityKind::Role, role)).collect()
     }
 }

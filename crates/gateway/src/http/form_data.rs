@@ -71,7 +71,7 @@ impl FormParser {
     ///
     /// # Errors
     /// The form is malformed.
-    pub fn next(&mut self) -> Result<FormEvent, FormError> {
+    pub fn next_event(&mut self) -> Result<FormEvent, FormError> {
         loop {
             match self.state {
                 FormState::Start => {
@@ -214,7 +214,7 @@ mod tests {
         let mut reader = FormParser::new("bound").unwrap();
         let (mut parts, mut rest, mut pieces) = (Vec::new(), form, pieces.iter().cycle());
         loop {
-            match reader.next()? {
+            match reader.next_event()? {
                 FormEvent::Part(headers) => parts.push((format!("{headers:?}"), Vec::new())),
                 FormEvent::Data(bytes) => {
                     assert!(!bytes.is_empty());

@@ -24,7 +24,7 @@ pub fn utf8(value: &HeaderValue) -> Result<&str, InvalidHeaderText> {
 }
 
 /// Losslessly converts header bytes to text. Each invalid UTF-8 byte maps to a private-use character, from
-/// [`RAW_BYTE_BASE`] on. Input characters in that range are mapped byte by byte, so the mapping is reversible.
+/// `RAW_BYTE_BASE` on. Input characters in that range are mapped byte by byte, so the mapping is reversible.
 pub fn from_bytes(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len());
     let raw = |byte: &u8| char::from_u32(RAW_BYTE_BASE + u32::from(*byte));

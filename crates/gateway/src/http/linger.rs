@@ -254,7 +254,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for LentStream<S> {
 }
 
 /// Closes a connection whose client may still be sending: shuts down the write side, then discards input until the
-/// client closes, is idle for `idle_timeout`, or has sent [`MAX_DISCARD_BYTES`].
+/// client closes, is idle for `idle_timeout`, or has sent `MAX_DISCARD_BYTES`.
 pub async fn close(mut stream: impl AsyncRead + AsyncWrite + Unpin, idle_timeout: Duration) {
     // Hyper has already shut down the write side if it sent a response. Repeating that is harmless.
     let _ = stream.shutdown().await;

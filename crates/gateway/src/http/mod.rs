@@ -1,23 +1,23 @@
 //! Protocol-independent HTTP: connections, bodies, ranges, conditional requests and dates.
 
-pub mod access_log;
+pub(crate) mod access_log;
 pub mod body;
 pub mod condition;
 pub mod form_data;
-pub mod forwarded;
+pub(crate) mod forwarded;
 pub mod headers;
 pub mod linger;
 pub mod media_type;
-pub mod outbound;
-pub mod pace;
+pub(crate) mod outbound;
+pub(crate) mod pace;
 pub mod path;
-pub mod presence;
+pub(crate) mod presence;
 pub mod query;
 pub mod range;
-pub mod read_ahead;
+pub(crate) mod read_ahead;
 pub mod request_info;
-pub mod request_metrics;
-pub mod security;
-pub mod server;
+pub(crate) mod request_metrics;
+pub(crate) mod security;
+pub(crate) mod server;
 pub mod time;
-pub mod tls;
+pub(crate) mod tls;

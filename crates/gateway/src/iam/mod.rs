@@ -4,11 +4,11 @@
 //! - `access` authorizes the caller and finds identities; `change` and `credentials` write. The console uses them too.
 
 pub mod access;
-pub mod call;
+pub(crate) mod call;
 mod change;
 mod credentials;
 pub(crate) mod names;
 mod respond;
 mod serve;
 
-pub use serve::handle;
+pub(crate) use serve::handle;

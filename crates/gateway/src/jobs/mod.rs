@@ -3,8 +3,8 @@
 //! Jobs are stored in the metadata. A gateway finds a due job (`schedule`) and leases it for a turn of some
 //! seconds (`lease`). Any gateway can run the next turn.
 
-pub mod abandoned_uploads;
-pub mod bucket_jobs;
+pub(crate) mod abandoned_uploads;
+pub(crate) mod bucket_jobs;
 mod circuit_breaker;
 mod deliver;
 mod event_lane;

@@ -6,7 +6,7 @@
 //!
 //! These operations need several commands, because the two containers can be in different partitions.
 
-pub mod deletion;
+pub(crate) mod deletion;
 mod rights;
 
 use crate::{

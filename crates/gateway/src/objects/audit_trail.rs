@@ -1,6 +1,6 @@
 //! The audit lines of requests.
 //!
-//! A request with one action gets its line from [`Gateway::audit_request`]. A handler with several actions, or one that
+//! A request with one action gets its line from `Gateway::audit_request`. A handler with several actions, or one that
 //! responds before it is done, opens a line before each action and closes it with the outcome.
 
 use crate::objects::{
@@ -67,11 +67,7 @@ impl Gateway {
     }
 
     /// Decides an action on a bucket or object. A denial is noted for the request's audit line.
-    pub(crate) fn decide(
-        &self,
-        request: &AccessRequest<'_>,
-        settings: &BucketSettings,
-    ) -> s3::Result<()> {
+    pub fn decide(&self, request: &AccessRequest<'_>, settings: &BucketSettings) -> s3::Result<()> {
         let decision = access::decide(request, settings);
         if decision.is_err() {
             let reason = access::explain(request, settings).to_string();
@@ -106,7 +102,7 @@ impl Gateway {
     }
 
     /// Rejects an action that concerns no bucket if a policy of the caller denies it, and writes the denial's line.
-    pub(crate) fn require_not_denied(&self, request: &ServiceRequest<'_>) -> s3::Result<()> {
+    pub fn require_not_denied(&self, request: &ServiceRequest<'_>) -> s3::Result<()> {
         access::decide_not_denied(request).inspect_err(|error| {
             let event = event_on(request.action, request.account, None, None);
             self.audit(Event { outcome: Outcome::Denied, reason: Some(&error.message), ..event });

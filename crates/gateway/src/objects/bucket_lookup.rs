@@ -91,10 +91,7 @@ impl Gateway {
 
     /// A container's bucket configurations. Only those with a new revision are fetched. Every decision on a bucket needs
     /// them, so this is also where strangers are kept from a suspended account.
-    pub(crate) async fn settings(
-        &self,
-        container: &Container,
-    ) -> Result<Arc<BucketSettings>, Error> {
+    pub async fn settings(&self, container: &Container) -> Result<Arc<BucketSettings>, Error> {
         self.check_not_suspended(&container.account).await?;
         let is_new = container.documents.len() == 1 && container.has_initial_block();
         if is_new && !self.config.s3.allow_public_acls {

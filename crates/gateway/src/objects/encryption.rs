@@ -96,7 +96,7 @@ impl Gateway {
     }
 
     /// The key for a new object by the container's default encryption.
-    pub(crate) async fn default_key(
+    pub async fn default_key(
         &self,
         container: &Container,
         object: Option<&ObjectName>,

@@ -58,7 +58,7 @@ pub struct GatewayState {
     pub(crate) caches: LookupCaches,
     /// The computed MD5s of objects that were stored without one.
     pub(crate) md5s: Md5Cache,
-    pub(crate) rate_limiter: WriteRateLimiter,
+    pub rate_limiter: WriteRateLimiter,
     /// What callers have used of their limits.
     pub(super) meters: UsageMeters,
     /// The Vaults that wrap KMS keys.
@@ -67,7 +67,7 @@ pub struct GatewayState {
     pub(super) key_uses: KeyUses,
     /// The state and the limits of the workers.
     pub workers: GatewayWorkers,
-    pub(crate) providers: Vec<OidcProvider>,
+    pub providers: Vec<OidcProvider>,
     /// The session tokens that were opened.
     pub(crate) session_tokens: SessionTokenCache,
     /// The requests since the last report.
@@ -160,7 +160,7 @@ impl Gateway {
     }
 
     /// Checks that the cluster is at the feature level that the gateway needs.
-    pub(crate) async fn check_level(&self) -> Result<(), NotReadyError> {
+    pub async fn check_level(&self) -> Result<(), NotReadyError> {
         self.level.check(&self.client).await
     }
 
@@ -182,12 +182,12 @@ impl Gateway {
     }
 
     /// The progress of the request that this clone serves.
-    pub(crate) fn progress(&self) -> Option<&Arc<RequestProgress>> {
+    pub fn progress(&self) -> Option<&Arc<RequestProgress>> {
         self.scope.as_ref().map(|scope| &scope.progress)
     }
 
     /// Counts this request for an account and its bucket, unless the request has those already.
-    pub(crate) fn note_resource(
+    pub fn note_resource(
         &self,
         owner: &AccountName,
         bucket: Option<&ContainerName>,

@@ -119,7 +119,7 @@ impl Gateway {
     }
 
     /// Looks up the storage classes through the cache.
-    pub(crate) async fn storage_classes(&self) -> Result<Arc<StorageClasses>, Error> {
+    pub async fn storage_classes(&self) -> Result<Arc<StorageClasses>, Error> {
         let cached = self.caches.map.lock().clone();
         match cached.filter(|(at, _)| at.elapsed() < CACHE_TTL) {
             Some((_, classes)) => Ok(classes),
@@ -128,9 +128,7 @@ impl Gateway {
     }
 
     /// Looks up the storage classes, bypassing the cache.
-    pub(crate) async fn storage_classes_uncached(
-        &self,
-    ) -> Result<Arc<StorageClasses>, ClientError> {
+    pub async fn storage_classes_uncached(&self) -> Result<Arc<StorageClasses>, ClientError> {
         let (map, goals) = self.client.map_and_goals().await?;
         let fetched_at = Instant::now() - self.lookup_age;
         let classes = Arc::new(StorageClasses { map, goals });
@@ -213,7 +211,7 @@ impl Gateway {
     }
 
     /// Looks up an access key and its secret through the cache. Misses are not cached, so new keys work immediately.
-    pub(crate) async fn access_key(
+    pub async fn access_key(
         &self,
         id: &AccessKeyId,
     ) -> Result<Option<Arc<CachedAccessKey>>, Error> {
@@ -224,7 +222,7 @@ impl Gateway {
     }
 
     /// Looks up an access key and its secret, bypassing the cache.
-    pub(crate) async fn access_key_uncached(
+    pub async fn access_key_uncached(
         &self,
         id: &AccessKeyId,
     ) -> Result<Option<Arc<CachedAccessKey>>, Error> {
@@ -289,7 +287,7 @@ impl Gateway {
     }
 
     /// Like `authenticate`, for the console's login with an access key, whose secret was verified.
-    pub(crate) async fn admit_console_key(
+    pub async fn admit_console_key(
         &self,
         key: &model::AccessKey,
         secret: &model::SecretKey,
@@ -299,7 +297,7 @@ impl Gateway {
     }
 
     /// Whether the cluster records logouts and share links. Only a yes is cached, because an upgrade takes effect at once.
-    pub(crate) async fn records_logouts(&self) -> Result<bool, Error> {
+    pub async fn records_logouts(&self) -> Result<bool, Error> {
         let cluster = self.client.cluster();
         if cluster.cached_features().level >= model::level::ENDED_LOGINS {
             return Ok(true);

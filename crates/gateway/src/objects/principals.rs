@@ -21,7 +21,7 @@ static ANONYMOUS: S3Caller = S3Caller::Anonymous;
 
 impl Gateway {
     /// Looks up a user or IAM role through the cache. Misses are not cached, so new ones work immediately.
-    pub(crate) async fn principal(
+    pub async fn principal(
         &self,
         name: &IdentityName,
     ) -> Result<Option<Arc<ParsedPrincipal>>, Error> {
@@ -37,7 +37,7 @@ impl Gateway {
     }
 
     /// Looks up a user or IAM role, bypassing the cache.
-    pub(crate) async fn principal_uncached(
+    pub async fn principal_uncached(
         &self,
         name: &IdentityName,
     ) -> Result<Option<Arc<ParsedPrincipal>>, Error> {
@@ -123,18 +123,12 @@ impl Gateway {
     }
 
     /// Makes a session the sender, after its token was verified. `None` if the session has expired or was revoked.
-    pub(crate) async fn identify_session(
-        &self,
-        session: &Session,
-    ) -> Result<Option<S3Caller>, Error> {
+    pub async fn identify_session(&self, session: &Session) -> Result<Option<S3Caller>, Error> {
         self.identify_holder(session, Some(session)).await
     }
 
     /// Like `identify_session`, for the console's login with an access key. The sender is that key, not a session.
-    pub(crate) async fn identify_key_login(
-        &self,
-        session: &Session,
-    ) -> Result<Option<S3Caller>, Error> {
+    pub async fn identify_key_login(&self, session: &Session) -> Result<Option<S3Caller>, Error> {
         self.identify_holder(session, None).await
     }
 
@@ -200,12 +194,12 @@ impl Gateway {
     }
 
     /// Evicts a share link that was ended.
-    pub(crate) fn invalidate_share_link(&self, id: &model::AccessKeyId) {
+    pub fn invalidate_share_link(&self, id: &model::AccessKeyId) {
         self.caches.share_links.remove(&id.to_string());
     }
 
     /// Attributes this request's audit lines, limits and memory to a caller, unless it has a sender already.
-    pub(crate) fn set_sender(&self, caller: S3Caller, principal: Arc<ParsedPrincipal>) -> S3Caller {
+    pub fn set_sender(&self, caller: S3Caller, principal: Arc<ParsedPrincipal>) -> S3Caller {
         if let Some(scope) = &self.scope {
             if let Some(user) = caller.user() {
                 scope.progress.set_caller(user, caller.key());
@@ -221,7 +215,7 @@ impl Gateway {
     }
 
     /// What policy conditions know about this request, without its headers.
-    pub(crate) fn condition_context(&self) -> ConditionContext<'_> {
+    pub fn condition_context(&self) -> ConditionContext<'_> {
         let (protocol, source, is_secure) = match &self.scope {
             Some(scope) => (scope.protocol, Some(scope.source), scope.is_secure),
             None => (Protocol::S3, None, false),
@@ -242,7 +236,7 @@ impl Gateway {
     ///
     /// # Errors
     /// [`Error::RateLimited`] if the sender makes too many requests.
-    pub(crate) fn admit(&self) -> Result<(), Error> {
+    pub fn admit(&self) -> Result<(), Error> {
         let Some(scope) = self.scope.as_ref().filter(|scope| scope.meters.get().is_none()) else {
             return Ok(());
         };

@@ -10,7 +10,7 @@
 //! - `health` serves health checks.
 
 mod aliases;
-pub mod authenticate;
+pub(crate) mod authenticate;
 mod authorize;
 pub mod body;
 mod bucket;
@@ -30,8 +30,8 @@ mod object;
 mod object_acl;
 mod object_lookup;
 mod rate_limit;
-pub mod response;
-pub mod serve;
+pub(crate) mod response;
+pub(crate) mod serve;
 pub mod site;
 mod target_rights;
-pub mod website;
+pub(crate) mod website;

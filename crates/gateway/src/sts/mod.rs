@@ -6,4 +6,4 @@
 mod actions;
 pub mod assume;
 
-pub use actions::run;
+pub(crate) use actions::run;

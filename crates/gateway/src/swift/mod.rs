@@ -33,7 +33,7 @@ pub(crate) mod metadata;
 pub(crate) mod object;
 pub(crate) mod object_headers;
 pub(crate) mod path;
-pub(crate) mod quota;
+pub mod quota;
 pub(crate) mod route;
 pub(crate) mod upload;
 pub(crate) mod versions;

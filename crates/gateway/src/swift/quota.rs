@@ -23,7 +23,7 @@ const ACCOUNT_QUOTAS: [(&str, &str); 2] = [
 ];
 
 /// Rejects container quotas that are not numbers.
-pub fn check_container_change(changes: &SwiftMetadataChanges) -> Result<(), SwiftError> {
+pub(crate) fn check_container_change(changes: &SwiftMetadataChanges) -> Result<(), SwiftError> {
     for (name, message) in [
         (BYTE_LIMIT_PROPERTY, "Invalid bytes quota."),
         (CONTAINER_OBJECT_LIMIT_PROPERTY, "Invalid count quota."),
@@ -41,7 +41,7 @@ pub fn check_container_change(changes: &SwiftMetadataChanges) -> Result<(), Swif
 ///
 /// # Errors
 /// 403 if a quota would change.
-pub fn keep_container_quotas(
+pub(crate) fn keep_container_quotas(
     stored: &Properties,
     changes: &mut SwiftMetadataChanges,
 ) -> Result<(), SwiftError> {
@@ -58,7 +58,7 @@ pub fn keep_container_quotas(
 ///
 /// # Errors
 /// 403 unless the caller is a reseller; 400 for a value that is not a number, and for per-policy quotas.
-pub fn change_account(
+pub(crate) fn change_account(
     call: &SwiftCall,
     changes: &mut SwiftMetadataChanges,
 ) -> Result<(), SwiftError> {
@@ -98,7 +98,7 @@ pub fn change_account(
 }
 
 /// Sets an account's quota headers.
-pub fn write_account_headers(headers: &mut HeaderMap, properties: &Properties) {
+pub(crate) fn write_account_headers(headers: &mut HeaderMap, properties: &Properties) {
     for (name, key) in ACCOUNT_QUOTAS {
         if let Some(text) = properties.get(key) {
             headers::set(headers, name, text);

@@ -269,6 +269,7 @@ impl Machine {
                 gateway.clone(),
                 protocol,
                 sites::REPLICA_API,
+                None,
                 listener,
                 pending(),
                 Duration::ZERO,

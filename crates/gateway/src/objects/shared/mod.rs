@@ -2,16 +2,16 @@
 //! `request_scope` and `reservation` are the state of one request.
 
 pub mod access_key;
-pub mod activity_reports;
-pub mod caches;
-pub mod caller_limits;
-pub mod key_uses;
-pub mod level;
+pub(crate) mod activity_reports;
+pub(crate) mod caches;
+pub(crate) mod caller_limits;
+pub(crate) mod key_uses;
+pub(crate) mod level;
 pub mod oidc;
 pub mod rate_limiter;
-pub mod request_scope;
+pub(crate) mod request_scope;
 pub mod reservation;
-pub mod session_tokens;
-pub mod vault;
-pub mod watchdog;
-pub mod workers;
+pub(crate) mod session_tokens;
+pub(crate) mod vault;
+pub(crate) mod watchdog;
+pub(crate) mod workers;

@@ -112,7 +112,7 @@ impl PostFormReader {
 
     async fn next_event(&mut self) -> Result<FormEvent> {
         loop {
-            match self.form.next().map_err(|_| malformed())? {
+            match self.form.next_event().map_err(|_| malformed())? {
                 FormEvent::NeedInput => {
                     self.form.push(&self.raw.try_next().await?.ok_or_else(malformed)?)
                 }

@@ -264,7 +264,7 @@ impl FormPostReader {
     /// The next event; never `FormEvent::NeedInput`.
     async fn next(&mut self) -> Result<FormEvent, SwiftError> {
         loop {
-            match self.form.next().map_err(malformed)? {
+            match self.form.next_event().map_err(malformed)? {
                 FormEvent::NeedInput => match self.frames.next().await {
                     Some(bytes) => self.form.push(&bytes?),
                     None => return Err(malformed(FormError::Malformed)),

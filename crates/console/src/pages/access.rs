@@ -1,0 +1,234 @@
+//! Users and access keys. Operators see all users; every user sees their own keys.
+
+pub mod bucket_key;
+
+use crate::{
+    failure::{ConsoleError, Result},
+    format::{timestamp, timestamp_seconds},
+    links::link,
+    markup::{Markup, name, prose},
+    navigation::Section,
+    pages::share,
+    reply::{self, HandlerResult},
+    request::UserRequest,
+};
+use askama::Template;
+use audit::Event;
+use client::{
+    AccessKeyId, ErrorKind, SecretKey, UserName,
+    admin::{AccessKey, Role, Suspension, User},
+};
+use gateway::sts::assume;
+use model::{Action, Right};
+use s3::sts::TemporaryKey;
+
+/// The number of users per page.
+const PAGE_SIZE: u32 = 200;
+
+#[derive(Template)]
+#[template(path = "access.html")]
+struct AccessPage {
+    /// The user's access keys; `None` after a single sign-on.
+    keys: Option<Markup>,
+    links: Markup,
+    has_iam: bool,
+    /// All users; `None` unless the viewer is an operator.
+    users: Option<Vec<UserRow>>,
+    next: Option<String>,
+    roles: [(Role, &'static str); 7],
+}
+
+struct UserRow {
+    name: Markup,
+    link: String,
+    rights: &'static str,
+    suspension: Option<&'static str>,
+    changed: String,
+}
+
+#[derive(Template)]
+#[template(path = "keys.html")]
+struct KeyList {
+    create: String,
+    bucket_key: String,
+    keys: Vec<KeyRow>,
+}
+
+struct KeyRow {
+    key: AccessKey,
+    created: String,
+    expires: Option<String>,
+    has_expired: bool,
+    last_used: Option<String>,
+    action: String,
+}
+
+#[derive(Template)]
+#[template(path = "key.html")]
+struct NewAccessKeyPage<'a> {
+    user: Markup,
+    id: &'a str,
+    secret: &'a str,
+    url: &'a str,
+    region: &'a str,
+    /// The only bucket that the key reaches; empty if the key has all rights of its user.
+    bucket: &'a str,
+    /// What a key for one bucket may do, and until when.
+    limits: Option<Markup>,
+}
+
+#[derive(Template)]
+#[template(path = "temporary_key.html")]
+struct TemporaryKeyPage {
+    key: TemporaryKey,
+    url: String,
+    until: String,
+}
+
+/// Describes the rights of a role.
+pub fn rights(role: Role) -> &'static str {
+    match role {
+        Role::Operator => "everything",
+        Role::Reseller => "everything in all accounts",
+        Role::Admin => "everything in one account",
+        Role::Writer => "write in one account",
+        Role::Reader => "read one account",
+        Role::Member => "only what policies and ACLs grant",
+        Role::Service => "act as a Swift service",
+    }
+}
+
+/// Describes why a user is locked out.
+pub fn suspension_label(suspension: Suspension) -> &'static str {
+    match suspension {
+        Suspension::Account => "account suspended",
+        _ => "suspended",
+    }
+}
+
+/// The roles with their rights.
+pub fn roles() -> [(Role, &'static str); 7] {
+    Role::ALL.map(|role| (role, rights(role)))
+}
+
+/// The URL of a user's page.
+pub fn user_link(user: &UserName) -> String {
+    link("user", &[("user", &user.to_string())])
+}
+
+/// Renders the page.
+pub async fn show(request: &UserRequest) -> HandlerResult {
+    let keys = match request.user.caller.session() {
+        Some(_) => None,
+        None => Some(match render_key_list(request, &request.user.name).await {
+            Err(error) if error.kind == ErrorKind::Denied => prose("A policy hides your keys."),
+            list => list?,
+        }),
+    };
+    let mut access = AccessPage {
+        keys,
+        links: share::links::render(request, &request.user.name).await?,
+        has_iam: request.may(Right::Cluster) || request.user.caller.has_policies(),
+        users: None,
+        next: None,
+        roles: roles(),
+    };
+    if request.may(Right::Cluster) {
+        let after = request.optional::<UserName>("after")?;
+        let (users, has_more) =
+            request.client().users().list_page(None, after.as_ref(), PAGE_SIZE).await?;
+        let row = |user: &User| UserRow {
+            name: name(&user.name.to_string()),
+            link: user_link(&user.name),
+            rights: rights(user.role),
+            suspension: user.suspension.map(suspension_label),
+            changed: timestamp(user.changed),
+        };
+        access.users = Some(users.iter().map(row).collect());
+        if has_more && let Some(last) = users.last() {
+            access.next = Some(link("access", &[("after", &last.name.to_string())]));
+        }
+    }
+    reply::page(Section::Access, "Access", &access)
+}
+
+/// Renders a user's access keys, with their buttons.
+pub async fn render_key_list(request: &UserRequest, user: &UserName) -> Result<Markup> {
+    let action = |id: &str| link("key", &[("user", &user.to_string()), ("id", id)]);
+    let keys = Box::pin(request.client().access_keys().list(Some(user))).await?;
+    let row = |key: AccessKey| KeyRow {
+        created: timestamp(key.created),
+        expires: key.expires.map(timestamp_seconds),
+        last_used: key.last_used.map(timestamp_seconds),
+        has_expired: key.has_expired(request.gateway.env.now_seconds()),
+        action: action(key.id.as_str()),
+        key,
+    };
+    Ok(Markup::of(&KeyList {
+        create: action(""),
+        bucket_key: link("bucket-key", &[("user", &user.to_string())]),
+        keys: keys.into_iter().map(row).collect(),
+    }))
+}
+
+/// Creates an access key.
+async fn create_access_key(
+    request: &UserRequest,
+    user: &UserName,
+) -> Result<(AccessKeyId, SecretKey)> {
+    let env = &request.gateway.env;
+    let (id, secret) =
+        (AccessKeyId::generate(env.random_bytes()), SecretKey::generate(env.random_bytes()));
+    Box::pin(request.client().access_keys().create(user, &id, &secret, None)).await?;
+    Ok((id, secret))
+}
+
+fn s3_url(request: &UserRequest) -> String {
+    request.s3_url().unwrap_or_else(|| "https://ADDRESS-OF-S3".to_owned())
+}
+
+/// Shows credentials for the session of a single sign-on. They end with that session.
+pub async fn temporary_key(request: &UserRequest) -> HandlerResult {
+    let session = request.user.caller.session();
+    let session = session.ok_or_else(|| ConsoleError::invalid("this needs a single sign-on"))?;
+    request.require_not_denied(Action::StsGetSessionToken)?;
+    let key = assume::temporary_key(&request.gateway, session).await?;
+    let reason = format!("issued the temporary key {}", key.id);
+    request.gateway.audit(Event {
+        action: Action::StsGetSessionToken.name(),
+        reason: Some(&reason),
+        ..Event::default()
+    });
+    let page =
+        TemporaryKeyPage { key, url: s3_url(request), until: timestamp_seconds(session.expires) };
+    reply::page(Section::Access, "Temporary key", &page)
+}
+
+/// Creates, disables, enables or deletes an access key.
+pub async fn change_key(request: &UserRequest) -> HandlerResult {
+    let (user, keys) = (request.required::<UserName>("user")?, request.client().access_keys());
+    let changed = match request.text("do") {
+        "create" => {
+            let (id, secret) = create_access_key(request, &user).await?;
+            let url = s3_url(request);
+            let (user, region) = (name(&user.to_string()), &request.gateway.config.s3.region);
+            let key = NewAccessKeyPage {
+                user,
+                id: id.as_str(),
+                secret: secret.reveal(),
+                url: &url,
+                region,
+                bucket: "",
+                limits: None,
+            };
+            return reply::page(Section::Access, "New access key", &key);
+        }
+        action @ ("on" | "off") => {
+            keys.update(&request.required("id")?, Some(action == "on"), None).await
+        }
+        "delete" => keys.delete(&request.required("id")?).await,
+        _ => return Err(ConsoleError::invalid("the form has no valid action")),
+    };
+    request.after_identity_change(changed)?;
+    reply::redirect(&if user == request.user.name { "access".to_owned() } else { user_link(&user) })
+}

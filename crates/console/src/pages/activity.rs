@@ -1,0 +1,113 @@
+//! The activity page: the verdict and the tables of `cairn top`, and graphs of the last hour.
+
+mod graph;
+mod tables;
+
+use crate::{
+    format::{format_bytes, format_count, format_latency, format_number, sentence},
+    markup::{Markup, prose},
+    navigation::Section,
+    pages::{scope::ReportScope, table::FigureTable},
+    reply::{self, HandlerResult},
+    request::UserRequest,
+};
+use askama::Template;
+use diagnosis::{SpeedCause, SpeedReport};
+use graph::{Figure, Graph};
+use model::activity::Counts;
+
+/// The span of the verdict and the tables, as in `cairn top`.
+const WINDOW_SECONDS: u32 = 15;
+
+const FIGURES: [Figure; 4] = [
+    Figure {
+        title: "Requests a minute",
+        of_minute: |counts| counts.requests,
+        of_share: |share| share.requests,
+        to_text: format_number,
+    },
+    Figure {
+        title: "Bytes a minute",
+        of_minute: Counts::bytes,
+        of_share: |share| share.bytes,
+        to_text: format_bytes,
+    },
+    Figure {
+        title: "Errors a minute",
+        of_minute: Counts::errors,
+        of_share: |share| share.errors,
+        to_text: format_number,
+    },
+    Figure {
+        title: "99 % finish within",
+        of_minute: |counts| counts.quantile_micros(99).unwrap_or(0),
+        of_share: |share| share.micros,
+        to_text: format_latency,
+    },
+];
+
+#[derive(Template)]
+#[template(path = "activity.html")]
+struct ActivityPage {
+    scope: ReportScope,
+    verdict: Markup,
+    notes: Vec<SpeedNote>,
+    graphs: Vec<Graph>,
+    /// The span and the totals of the tables.
+    totals: String,
+    is_complete: bool,
+    tables: Vec<FigureTable>,
+}
+
+struct SpeedNote {
+    text: Markup,
+    step: Option<Markup>,
+    is_cause: bool,
+    /// The label and the URL of the page on which an operator can act.
+    page: Option<(&'static str, &'static str)>,
+}
+
+/// Renders the page.
+pub async fn show(request: &UserRequest) -> HandlerResult {
+    let scope = ReportScope::of(request, "Activity")?;
+    let cluster = request.cluster();
+    let activity = cluster.activity(scope.account.as_ref(), WINDOW_SECONDS, true).await?;
+    let speed = cluster.speed(&activity).await;
+    let total = &activity.tables.total;
+    let page = ActivityPage {
+        scope,
+        verdict: prose(&sentence(&speed.advice.verdict)),
+        notes: notes(&speed),
+        graphs: FIGURES.iter().map(|figure| Graph::new(figure, &activity.history)).collect(),
+        totals: format!(
+            "In the last {}: {}, {}, {} not found, {} received, {} sent.",
+            format_count(activity.millis.div_ceil(1000), "second"),
+            format_count(total.requests, "request"),
+            format_count(total.errors(), "error"),
+            format_number(total.misses),
+            format_bytes(total.received_bytes),
+            format_bytes(total.sent_bytes),
+        ),
+        is_complete: activity.is_complete(),
+        tables: tables::of(&activity),
+    };
+    reply::page(Section::Activity, "Activity", &page)
+}
+
+fn notes(speed: &SpeedReport) -> Vec<SpeedNote> {
+    let mut notes = Vec::new();
+    for (index, note) in speed.advice.notes.iter().enumerate() {
+        let cause = speed.causes.get(index);
+        notes.push(SpeedNote {
+            text: prose(&sentence(&note.text)),
+            step: note.step.as_deref().map(|step| prose(&sentence(step))),
+            is_cause: cause.is_some(),
+            page: match cause {
+                Some(SpeedCause::SlowDisk { .. }) => Some(("Open the volumes", "volumes")),
+                Some(SpeedCause::BackgroundWork { .. }) => Some(("Open the workers", "work")),
+                _ => None,
+            },
+        });
+    }
+    notes
+}

@@ -1,0 +1,110 @@
+//! The redundancy goals, and the plan for a new goal of the default policy.
+
+use crate::{
+    failure::{ConsoleError, Result},
+    format::sentence,
+    markup::{Markup, prose},
+    navigation::Section,
+    pages::components::FactList,
+    reply::{self, HandlerResult},
+    request::UserRequest,
+};
+use askama::Template;
+use client::{
+    ErrorKind,
+    admin::{Advice, Failures, GoalPlan, GoalRequest, Warning},
+};
+
+#[derive(Template)]
+#[template(path = "redundancy.html")]
+struct RedundancyPage {
+    /// Each goal, with its progress in thousandths.
+    goals: Vec<(GoalText, Option<u32>)>,
+    /// The values of the form.
+    failures: Failures,
+    force: bool,
+    shares_disks: bool,
+    is_recommended: bool,
+    /// The plan for these values, with its epoch.
+    plan: Option<(GoalText, u64)>,
+    /// Why there is no recommended plan.
+    refusal: Option<Markup>,
+}
+
+struct GoalText {
+    verdict: Markup,
+    facts: Markup,
+}
+
+impl From<Advice> for GoalText {
+    fn from(Advice { verdict, notes }: Advice) -> Self {
+        let mut facts = FactList::default();
+        for note in notes {
+            let step = note.step.map(|step| format!(". {}", sentence(&step)));
+            facts.add_text(note.label, &(note.text + &step.unwrap_or_default()));
+        }
+        Self { verdict: prose(&verdict), facts: facts.markup() }
+    }
+}
+
+/// Assigns the refusal of a goal to the field that would make it possible.
+fn at_field(refusal: model::Error) -> ConsoleError {
+    let field = match &refusal.message {
+        message if message.contains("share a disk") => "force",
+        message if message.split(". ").next().is_some_and(|need| need.contains("host")) => "hosts",
+        _ => "disks",
+    };
+    ConsoleError::from(refusal).at(field)
+}
+
+fn requested_goal(request: &UserRequest) -> Result<GoalRequest> {
+    let mut goal = GoalRequest::default();
+    if let Some(hosts) = request.optional("hosts")? {
+        goal.failures = Some(Failures { hosts, disks: request.required("disks")? });
+    }
+    goal.force = request.query.has("force");
+    Ok(goal)
+}
+
+/// Renders the page.
+pub async fn show(request: &UserRequest) -> HandlerResult {
+    let (snapshot, goal) = (request.cluster_snapshot().await?, requested_goal(request)?);
+    let (statuses, plan) = (snapshot.survey.goal_statuses(), snapshot.survey.goal_plan(&goal));
+    let planned = plan.as_ref().ok().map(|plan| plan.failures);
+    let present = statuses.first().map(|status| status.failures);
+    // Once there is a goal, the page shows a plan only on request.
+    let plan = (goal.failures.is_some() || statuses.is_empty()).then_some(plan);
+    let is_shared_disk = |warning| matches!(warning, &Warning::SharedDisk { .. });
+    let render = |plan: GoalPlan| (plan.advice().into(), plan.epoch);
+    let mut refusal = plan.as_ref().and_then(|plan| plan.as_ref().err().cloned());
+    let page = RedundancyPage {
+        goals: statuses.iter().map(|status| (status.advice().into(), status.permille())).collect(),
+        failures: goal.failures.or(planned).or(present).unwrap_or(Failures { hosts: 0, disks: 2 }),
+        force: goal.force,
+        shares_disks: snapshot.safety.warnings.iter().any(is_shared_disk),
+        is_recommended: goal.failures.is_none(),
+        refusal: refusal
+            .take_if(|_| goal.failures.is_none())
+            .map(|refusal| prose(&sentence(&refusal.message))),
+        plan: plan.and_then(|plan| plan.ok()).map(render),
+    };
+    let reply = reply::page(Section::Redundancy, "Redundancy", &page)?;
+    Ok(match refusal {
+        Some(refusal) => reply.with_refusal(at_field(refusal)),
+        None => reply,
+    })
+}
+
+/// Sets the goal, unless the cluster has changed since the operator saw the plan.
+pub async fn change(request: &UserRequest) -> HandlerResult {
+    let cluster = request.cluster();
+    let plan = cluster.plan_goal(&requested_goal(request)?).await?;
+    if plan.epoch != request.required::<u64>("epoch")? {
+        request.state.health_cache.invalidate().await;
+        let message = "the cluster has changed since this plan was made: show the plan again";
+        return Err(ConsoleError::new(ErrorKind::Conflict, message));
+    }
+    cluster.set_goal(&plan).await?;
+    request.state.health_cache.invalidate().await;
+    reply::redirect("redundancy")
+}
