@@ -4,6 +4,7 @@ use crate::{
     iam::access::{IamAccess, denied, store_error},
     s3::error::{Result, S3Error},
 };
+use boxed::boxed;
 use client::admin::Role;
 use model::{Action, Identity, IdentityKind, IdentityName, action::IdentityVerb};
 use s3::{
@@ -16,6 +17,7 @@ const ATTEMPTS: usize = 32;
 
 impl IamAccess<'_> {
     /// Authorizes and makes a change, and returns the changed identity.
+    #[boxed]
     pub async fn change(
         &self,
         action: Action,

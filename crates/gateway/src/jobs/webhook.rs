@@ -5,6 +5,7 @@ use crate::{
     http::{headers, outbound::HttpEndpoint},
     objects::gateway::Gateway,
 };
+use boxed::boxed;
 use client::{Container, Event};
 use http::{HeaderMap, StatusCode};
 use s3::{
@@ -105,6 +106,7 @@ impl<'a> WebhookSender<'a> {
 }
 
 /// Rejects a notification configuration unless the bucket may use each webhook, and each accepts a test event.
+#[boxed]
 pub async fn verify(
     gateway: &Gateway,
     bucket: &Container,

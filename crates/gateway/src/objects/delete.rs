@@ -6,6 +6,7 @@ use crate::objects::{
     cluster_access::ClusterAccess,
     error::Error,
 };
+use boxed::boxed;
 use client::{Condition, Container, ObjectName, Removal, Which};
 
 /// Deletes an object or one version; with `expected_expiry`, only if it expires at that time. If the object does not
@@ -13,6 +14,7 @@ use client::{Condition, Container, ObjectName, Removal, Which};
 ///
 /// # Errors
 /// The version is locked, or expires at another time.
+#[boxed]
 pub async fn delete(
     access: &ClusterAccess,
     container: &Container,
@@ -38,6 +40,7 @@ pub async fn delete(
 
 /// Deletes objects as [`delete`] does, in batches of a thousand unless the container has an archive. The results are in
 /// the order of the objects.
+#[boxed]
 pub async fn delete_many(
     access: &ClusterAccess,
     container: &Container,

@@ -18,6 +18,7 @@ use crate::{
         shared::reservation::{LISTING_BYTES, PARSE_FACTOR},
     },
 };
+use boxed::boxed;
 use client::{
     AccountName, Client, ContainerName, Object, ObjectEntry, OpenObject, Which,
     types::{Rules, VersionId},
@@ -155,6 +156,7 @@ impl ResolvingReader {
     ///
     /// # Errors
     /// The object does not exist, a referenced object has changed, or the caller may not read a symlink's target.
+    #[boxed]
     pub async fn resolve(
         &self,
         address: VersionAddress<'_>,

@@ -13,6 +13,7 @@ use crate::objects::{
     write::data_stream::VerifyFn,
     write_context::{ChangeContext, requested},
 };
+use boxed::boxed;
 use client::{
     Condition, Container, Description, Error as ClientError, Lock, ObjectEntry, PolicyName, Source,
     Stored,
@@ -61,6 +62,7 @@ pub struct VersionDraft {
 ///
 /// # Errors
 /// As [`write()`].
+#[boxed]
 pub async fn store(
     access: &ClusterAccess,
     container: &Container,

@@ -8,6 +8,7 @@ use crate::{
     },
     s3::error::{Result, S3Error},
 };
+use boxed::boxed;
 use model::{IdentityKind, IdentityName, Session};
 use s3::{
     Code,
@@ -207,6 +208,7 @@ pub fn console_session(user: &ParsedPrincipal, now: u64, seconds: u64) -> Result
 }
 
 /// Creates credentials with which S3 clients use a session.
+#[boxed]
 pub async fn temporary_key(gateway: &Gateway, session: &Session) -> Result<TemporaryKey> {
     let key = SessionKey::new(gateway.master_key().await?.reveal());
     Ok(key.issue(session, gateway.env.random_bytes())?)

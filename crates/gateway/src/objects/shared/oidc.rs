@@ -10,6 +10,7 @@ use crate::{
     http::outbound::OutboundNetwork,
 };
 use base64::{Engine, prelude::BASE64_STANDARD};
+use boxed::boxed;
 use bytes::Bytes;
 use http::{HeaderMap, Method, Uri, header};
 use parking_lot::Mutex;
@@ -83,6 +84,7 @@ impl OidcProvider {
     }
 
     /// Verifies a token's issuer, signature and times.
+    #[boxed]
     pub async fn verify(&self, token: &WebToken<'_>, now: u64) -> Result<VerifiedToken> {
         if !self.is_issuer(token.issuer()) {
             return Err(Code::InvalidIdentityToken.because("The token is from another issuer."));
@@ -111,6 +113,7 @@ impl OidcProvider {
     }
 
     /// Exchanges an authorization code for an ID token, which is not verified yet.
+    #[boxed]
     pub async fn redeem(
         &self,
         client: &SingleSignOnConfig,

@@ -9,6 +9,7 @@ use crate::objects::{
     write::data_stream::{self, VerifyFn},
     write_context::{ChangeContext, requested},
 };
+use boxed::boxed;
 use client::{
     Changed, Container, Part, Source, Upload, Which,
     types::{MAX_PARTS, PartsPage},
@@ -41,6 +42,7 @@ pub async fn put(
 }
 
 /// Reads an upload's current state with all its parts.
+#[boxed]
 pub async fn list_all_parts(
     access: &ClusterAccess,
     container: &Container,
@@ -62,6 +64,7 @@ pub async fn list_all_parts(
 }
 
 /// Completes an upload and returns the new version, or `None` if a part changed since it was listed.
+#[boxed]
 pub async fn complete(
     access: &ClusterAccess,
     container: &Container,
