@@ -8,7 +8,8 @@ use crate::{
     random_bytes,
 };
 use anyhow::{Context, ensure};
-use client::{admin::Verdict, types::ChunkName};
+use client::types::ChunkName;
+use operator::{ClientExt, Verdict};
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},

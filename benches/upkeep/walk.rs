@@ -4,6 +4,7 @@ use crate::{BenchCluster, CENSUS_TIMEOUT, daemons::setting, measure::median, ran
 use anyhow::ensure;
 use client::admin::{Worker, WorkerChange};
 use futures::{TryStreamExt, stream};
+use operator::ClientExt;
 use std::time::{Duration, Instant};
 
 pub async fn run() -> anyhow::Result<()> {

@@ -4,6 +4,7 @@ use crate::harness::{
     CliOutput, Daemon, DaemonId, Scene, Store, TestCluster, TestShell, eventually, get,
 };
 use model::activity::{Activity, TraceFilter};
+use operator::ClientExt;
 use std::{
     io::{BufRead, BufReader},
     process::Child,

@@ -4,6 +4,7 @@ use crate::harness::{
     CliOutput, Daemon, Scene, Store, eventually, get, names, program, request, server_arguments,
     tested_binary,
 };
+use operator::ClientExt;
 use serde_json::Value;
 use std::{
     fs::File,

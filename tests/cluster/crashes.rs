@@ -6,6 +6,7 @@ use crate::harness::{
 };
 use client::Source;
 use model::Liveness;
+use operator::ClientExt;
 use std::time::{Duration, Instant};
 
 const TIMEOUT: Duration = Duration::from_secs(60);

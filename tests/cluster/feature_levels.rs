@@ -1,6 +1,7 @@
 //! Feature levels: a cluster uses a new feature only when all its nodes support it.
 
 use crate::harness::{DaemonId, Scene, TestCluster, eventually, get, needs};
+use operator::ClientExt;
 use rustix::process::Signal;
 use std::time::Duration;
 

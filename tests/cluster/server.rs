@@ -4,6 +4,7 @@ use crate::harness::{
     Scene, Store, chunk_files, empty_volume, read_volume_id, seeded_bytes, server_arguments,
     volumes_of,
 };
+use operator::ClientExt;
 use std::{collections::BTreeSet, time::Duration};
 
 #[test]

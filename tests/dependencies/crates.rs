@@ -94,6 +94,7 @@ fn servers_do_not_depend_on_each_other_or_on_the_binary() {
     let uses = |krate: &str, other: &str| all[krate].iter().any(|d| d == other);
     assert!(!uses("meta", "chunk") && !uses("chunk", "meta"));
     assert!(!uses("cairn-client", "chunk") && !uses("cairn-client", "meta"));
+    assert!(!uses("cairn-client", "cairn-operator") && !uses("cairn-client", "cairn-diagnosis"));
     assert!(!uses("meta", "cairn-client") && !uses("packer", "chunk"));
     let packs = |krate: &str| ["cairn", "recovery"].contains(&krate);
     assert!(all.keys().all(|krate| uses(krate, "packer") == packs(krate)));

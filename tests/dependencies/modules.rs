@@ -17,7 +17,7 @@ const LAYERS: [(&str, &str); 5] = [
     (
         "client",
         "error < range counters memory random timings < rpc < read < write < client < credentials \
-         < builder < operator < api < in_container pack < admin requests types",
+         < builder < management < api < in_container pack < admin requests types",
     ),
     (
         "meta",

@@ -26,7 +26,7 @@ from support.waiting import expect
 VERSION = tomllib.loads((TREE / "Cargo.toml").read_text())["workspace"]["package"]["version"]
 
 # The packages that the application names.
-DIRECT = ("cairn-client", "cairn-object-store")
+DIRECT = ("cairn-client", "cairn-operator", "cairn-object-store")
 SERVER_DEPENDENCIES = {"axum", "metrics-exporter-prometheus", "openraft", "fjall"}
 
 # Cargo reports every target that a package excludes.

@@ -70,7 +70,7 @@ def conversion(old: str, new: str, scratch: str) -> None:
 def kill_and_go_back(archive: str, moments: Moments, old: str, new: str, scratch: str) -> None:
     for number, (moment, has_come) in enumerate(moments.items()):
         answers, data = unpack(archive, f"{scratch}/{number}"), f"{scratch}/{number}/store"
-        with start_server(new, data, "--log", "warn,cairn=info,meta=info,cairn_client=debug") as server:
+        with start_server(new, data, "--log", "warn,cairn=info,meta=info,cairn_operator=debug") as server:
             wait_until(moment, lambda: has_come(Path(data), server), pause=0.0001)
             server.kill()
         left = [copy.name for copy in Path(data).glob("meta-before-*")]

@@ -4,6 +4,7 @@ use crate::config::ServerSettings;
 use anyhow::Context;
 use client::{AccessKeyId, Client, Credentials, SecretKey, UserName};
 use model::level::CREDENTIAL_FIELDS;
+use operator::ClientExt;
 use std::{fs::DirBuilder, os::unix::fs::DirBuilderExt, path::Path, time::Duration};
 
 /// Gives the file at `path` fields in place of comments, once no older release may have to read it: not in a rolling

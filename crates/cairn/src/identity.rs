@@ -3,6 +3,7 @@
 use client::{Client, Error};
 use diagnosis::words;
 use model::{AccountName, Limits};
+use operator::ClientExt;
 use s3::access::WebTrust;
 
 /// The maximum attempts to write a provider's record that others change at the same time.

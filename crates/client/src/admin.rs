@@ -1,46 +1,30 @@
-//! For operators: the cluster, its health and its background work; users and keys; replication, repair and rewinding.
+//! For operators: users and keys, replication and repair. The crate `cairn-operator` has the cluster, its health and its
+//! background work, and rewinding.
 //!
 //! **This module is not promised:** any release may change it. Scripts should use the command line's `--json`.
 //!
 //! | Job | Start with |
 //! |---|---|
-//! | Volumes, policies, health, workers, members, backups | [`Cluster`] |
 //! | Users, access keys, rights | [`Users`], [`AccessKeys`], [`Iam`] |
 //! | Replicate a container | [`Replication`] |
-//! | Undo a container's changes since a time | [`RewindContainer`] |
-//! | Find, check and repair an object's chunks | [`PlaceOfObject`], [`Explained`], [`RepairObject`] |
+//! | Find, check and repair an object's chunks | [`PlaceOfObject`], [`RepairObject`] |
 //! | Bucket names; lifecycle and event jobs | [`Buckets`], [`Jobs`] |
 
 pub use crate::{
     api::{
         bucket::Buckets,
-        explain::{Explained, Fitness},
         locate::{LocateObject, Located, LocatedChunk, PlaceOfObject, Placed},
         repair::{ChunkCheck, RepairObject, Repaired},
-        rewind::{
-            EditedObject, IrreversibleChange, KeptObject, RewindContainer, RewindFailure,
-            RewindReport,
-        },
     },
-    operator::{
+    management::{
         access_check::{AccessAnswer, AccessQuestion},
         access_key::AccessKeys,
-        cluster::{Cluster, LostObject, NodeReport, problems},
         iam::{Iam, NamePage},
         job::Jobs,
-        level::Levels,
-        members::OneTimeToken,
         replication::{Replication, Replications},
-        sets::SetOrder,
         user::Users,
     },
     rpc::chunk_servers::{ChunkFooter, ChunkState, VolumeRef},
-};
-pub use diagnosis::{
-    Advice, DiskStatus, DrainPlan, Explanation, Finding, GoalPlan, GoalRequest, GoalStatus, Health,
-    Kind as ProblemKind, NodeStatus, Note, Problem, RebalancePlan, RecoveryReport, RepairStatus,
-    ReplicaStatus, SearchStatus, StopVerdict, Survey, Topic, Verdict, WaitingStatus, Warning,
-    WorkerHealth, advice,
 };
 pub use model::{
     AccessKey, Administrative, Change, ChangesQuery, Claim, Class, ClusterId, ClusterMap,

@@ -11,6 +11,7 @@ use crate::{
         context::{ClientContext, UploadDefaults},
         metadata::{MetadataRpc, WaitingCaller},
         session::{AuthSession, ClientIdentity, Login},
+        volume_health::TransferProgress,
     },
 };
 use boxed::boxed;
@@ -196,11 +197,20 @@ impl Client {
         metadata.session().presented_key(metadata).await
     }
 
-    pub(crate) fn handle(
-        &self,
-        account: &AccountName,
-        container: &ContainerName,
-    ) -> ContainerHandle {
+    /// What this client's transfers have done since the last call.
+    #[doc(hidden)]
+    pub fn take_transfer_progress(&self) -> TransferProgress {
+        self.inner.chunk_servers.health.take_progress()
+    }
+
+    /// The connection to the metadata nodes, for the crate `cairn-operator`.
+    #[doc(hidden)]
+    pub fn metadata(&self) -> &Arc<MetadataRpc> {
+        &self.inner.metadata
+    }
+
+    #[doc(hidden)]
+    pub fn handle(&self, account: &AccountName, container: &ContainerName) -> ContainerHandle {
         ContainerHandle {
             metadata: self.inner.metadata.clone(),
             account: account.clone(),

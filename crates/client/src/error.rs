@@ -292,7 +292,8 @@ impl Error {
         self
     }
 
-    pub(crate) fn invalid(message: impl Into<String>) -> Self {
+    #[doc(hidden)]
+    pub fn invalid(message: impl Into<String>) -> Self {
         Self::Invalid(model::Error::invalid(message))
     }
 
@@ -300,7 +301,8 @@ impl Error {
         Self::Corrupt(model::Error::new(ErrorKind::Corrupt, Subject::Object, message))
     }
 
-    pub(crate) fn unavailable(message: impl Into<String>) -> Self {
+    #[doc(hidden)]
+    pub fn unavailable(message: impl Into<String>) -> Self {
         Self::Unavailable(model::Error::unavailable(message))
     }
 
@@ -308,7 +310,8 @@ impl Error {
         Self::Indeterminate(model::Error::indeterminate(message))
     }
 
-    pub(crate) fn internal(message: impl Into<String>) -> Self {
+    #[doc(hidden)]
+    pub fn internal(message: impl Into<String>) -> Self {
         Self::Internal(model::Error::internal(message))
     }
 }

@@ -20,7 +20,7 @@ use crate::{
         truncate::TruncateObject,
         update::{TouchObject, UpdateObject},
     },
-    operator::replication::Replication,
+    management::replication::Replication,
 };
 use model::{
     AccountName, Container, ContainerLock, ContainerName, DescriptionChanges, ObjectName, Part,

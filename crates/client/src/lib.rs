@@ -79,14 +79,15 @@ mod counters;
 mod credentials;
 mod error;
 mod in_container;
+mod management;
 mod memory;
-mod operator;
 #[doc(hidden)]
 pub mod pack;
 mod random;
 mod range;
 mod read;
-mod rpc;
+#[doc(hidden)]
+pub mod rpc;
 mod timings;
 mod write;
 
@@ -115,21 +116,15 @@ pub use write::{commit::Changed, source::Source};
 #[doc(hidden)]
 pub use api::replica::{ReplicaSession, SyncData, SyncObject};
 #[doc(hidden)]
+pub use management::sites::{Sites, list_sites};
+#[doc(hidden)]
 pub use model::{Cause, Event, EventId, EventKind, JobStep, Lookup, Via};
 #[doc(hidden)]
 pub use multimd5::Hashers;
 #[doc(hidden)]
-pub use operator::{
-    activity::RequestTrace,
-    activity_reporter::ActivityReporter,
-    availability::{Availability, GatewayFault},
-    gateway_workers::WorkerLimits,
-    members::Welcome,
-    recovery::{KeepReason, LostEntry, LostPage},
-    sites::Sites,
-};
-#[doc(hidden)]
 pub use random::FillRandom;
+#[doc(hidden)]
+pub use read::locate::{fetch_as_of, fetch_shown};
 #[doc(hidden)]
 pub use rpc::metadata::WaitingCaller;
 #[doc(hidden)]

@@ -1,9 +1,10 @@
 //! A cached cluster report (`Survey`) shared by all operators, so that open pages put little load on the cluster.
 
 use crate::failure::{ConsoleError, Result};
-use client::{Client, admin::Survey};
+use client::Client;
 use diagnosis::{Headline, SafetyReport};
 use model::ReplicationStatus;
+use operator::{ClientExt, Survey};
 use std::{cmp::Reverse, sync::Arc, time::Duration};
 use tokio::{
     sync::Mutex,
@@ -66,10 +67,10 @@ impl HealthCache {
             let listed = timeout(SOURCES_TIMEOUT, client.list_replications(None)).await;
             let mut sources = if let Ok(Ok(all)) = listed { all.sources } else { Vec::new() };
             let mut problems = survey.problems.clone();
-            let naming = client.name_outages(&survey.map, &mut problems);
+            let naming = operator::name_outages(client, &survey.map, &mut problems);
             let (mut warnings, ()) = tokio::join!(cluster.access_warnings(&survey), naming);
             survey.problems = problems;
-            warnings.extend(client.declaration_warnings(now).await);
+            warnings.extend(operator::declaration_warnings(client, now).await);
             let safety = SafetyReport::with_warnings(&survey, warnings).with_replication(&sources);
             sources.sort_by_key(|source| Reverse(source.lag()));
             sources.truncate(MAX_SOURCES);

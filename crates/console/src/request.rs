@@ -7,7 +7,7 @@ use crate::{
     links::Folder,
 };
 use audit::{Event, Outcome};
-use client::{AccountName, Client, ContainerName, ErrorKind, ObjectName, admin::Cluster};
+use client::{AccountName, Client, ContainerName, ErrorKind, ObjectName};
 use gateway::{
     ConsoleConfig, Gateway,
     http::{body::RequestPayload, query::Query},
@@ -15,6 +15,7 @@ use gateway::{
 };
 use http::{HeaderMap, Uri};
 use model::{Action, DEFAULT_ACCOUNT, Right};
+use operator::{ClientExt, Cluster};
 use s3::{
     access::{AccessRequest, ConditionContext, ServiceRequest, decide_not_denied},
     settings::{BucketSettings, PublicAccess, S3BucketConfig},

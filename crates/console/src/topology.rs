@@ -6,10 +6,9 @@ use crate::{
     markup::{Markup, name},
 };
 use askama::Template;
-use client::admin::{
-    Administrative, Finding, Liveness, Survey, Verdict, Volume, VolumeId, Warning,
-};
+use client::admin::{Administrative, Liveness, Volume, VolumeId};
 use diagnosis::{Objection, SafetyReport};
+use operator::{Finding, Survey, Verdict, Warning};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// With more volumes than this, each host is one bar, and only volumes in an abnormal state are drawn.

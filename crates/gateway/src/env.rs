@@ -2,6 +2,7 @@
 
 use client::Client;
 use model::{Clock, Random};
+use operator::ClientExt;
 use std::{fmt, sync::Arc};
 
 /// The gateway's clock and random source. Cheap to clone.

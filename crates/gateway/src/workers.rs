@@ -7,6 +7,7 @@ use crate::{
 use boxed::boxed;
 use client::admin::JobKind;
 use futures::future::{BoxFuture, join, join5};
+use operator::ClientExt;
 use std::time::Duration;
 use tokio::time::sleep;
 

@@ -23,6 +23,7 @@ use model::{
     AccessKeyId, AccountName, ContainerName, DocumentKind, Error, ErrorKind, Peer, Role, SecretKey,
     UserKey, UserName, Versioning,
 };
+use operator::ClientExt;
 use provider::{
     ProviderKey,
     api::{ApiErrorKind, ApiRequest},

@@ -2,10 +2,11 @@
 
 use crate::{Notes, steps};
 use boxed::boxed;
-use client::{Client, Error, KeepReason, LostEntry};
+use client::{Client, Error};
 use diagnosis::words::format_count;
 use logging::printable;
 use model::{AccountName, BlobId, ContainerName, ObjectName, UploadId, Version};
+use operator::{ClientExt, KeepReason, LostEntry};
 use serde::Serialize;
 use std::collections::BTreeMap;
 

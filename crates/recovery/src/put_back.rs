@@ -27,6 +27,7 @@ use bucket::{BucketState, Buckets};
 use client::{Client, Error, admin::SealingKey};
 use futures::future::{join_all, try_join_all};
 use model::{Condition, ContainerId, ErrorKind, Precondition, Subject, Versioning};
+use operator::ClientExt;
 use select::{Situation, Verdict};
 
 /// What the operator has asked for.

@@ -3,6 +3,7 @@
 use boxed::boxed;
 use client::{Client, Error};
 use model::{ErrorKind, Subject};
+use operator::ClientExt;
 use std::time::Duration;
 
 pub use diagnosis::{RecoveryProgress as Progress, RecoveryStep as Step};

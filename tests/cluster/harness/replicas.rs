@@ -1,11 +1,8 @@
 //! The state of replicas, as metadata nodes report it.
 
 use super::{cluster::names, scene::Scene};
-use client::{
-    Client,
-    admin::{PartitionId, ReplicaStatus},
-    types::ContainerId,
-};
+use client::{Client, admin::PartitionId, types::ContainerId};
+use operator::{ClientExt, ReplicaStatus};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The replicas of each responding node, by the node's address.

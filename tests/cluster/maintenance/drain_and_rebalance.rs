@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::harness::{TestMount, WriteLoad, needs};
+use operator::ClientExt;
 use std::io::Write;
 
 #[test]

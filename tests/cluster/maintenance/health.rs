@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::harness::{get, server_arguments};
+use operator::ClientExt;
 
 #[test]
 fn objects_are_not_readable_without_a_majority_of_the_metadata() {

@@ -17,6 +17,7 @@ use crate::harness::{
 };
 use client::{Client, admin::VolumeId};
 use futures::{StreamExt, TryStreamExt, stream};
+use operator::ClientExt;
 use serde_json::Value;
 use std::{
     ops::Range,

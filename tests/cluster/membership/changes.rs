@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::harness::{Store, leader_of, volumes_of};
+use operator::ClientExt;
 
 const THREE_VOTERS: &str = "cairn member list --voters 3 --wait 10m";
 

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::harness::{Store, get};
+use operator::ClientExt;
 
 #[test]
 fn machines_join_with_tokens_and_use_only_tls() {

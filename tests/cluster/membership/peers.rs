@@ -5,6 +5,7 @@ use crate::harness::{
     CliOutput, Daemon, Scene, Store, WriteLoad, command, copy, eventually, get, replace,
 };
 use model::Administrative;
+use operator::ClientExt;
 
 /// The addresses and the secret of some servers with one volume each.
 struct Servers<'a> {

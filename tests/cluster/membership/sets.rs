@@ -3,6 +3,7 @@
 use super::{TIMEOUT, start_cluster};
 use crate::harness::{Scene, WriteLoad, eventually};
 use model::SetId;
+use operator::ClientExt;
 
 #[test]
 fn a_second_set_takes_a_partition_and_gives_it_back() {

@@ -12,12 +12,10 @@ use crate::{
     run::{Options, run},
     workload::{ClientRole, connect},
 };
-use client::{
-    Client,
-    admin::{Health, Survey},
-};
+use client::Client;
 use futures::{FutureExt, future::LocalBoxFuture};
 use model::VolumeId;
+use operator::{ClientExt, Health, Survey};
 use std::{cell::RefCell, rc::Rc, sync::Arc, time::Duration};
 use tokio::{sync::oneshot, time::sleep};
 

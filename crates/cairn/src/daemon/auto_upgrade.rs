@@ -1,8 +1,9 @@
 //! The upgrade of a single server to this release's feature level, at its start.
 
 use anyhow::Context;
-use client::{Client, Error, admin::Levels};
+use client::{Client, Error};
 use meta::Config;
+use operator::{ClientExt, Levels};
 use std::{
     path::{Path, PathBuf},
     time::Duration,

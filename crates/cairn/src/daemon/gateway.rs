@@ -14,6 +14,7 @@ use anyhow::Context;
 use client::Client;
 use gateway::GatewayEnv;
 use model::ClusterMap;
+use operator::ClientExt;
 use parking_lot::Mutex;
 use std::{
     path::PathBuf,

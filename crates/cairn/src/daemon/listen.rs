@@ -8,6 +8,7 @@ use anyhow::Context;
 use chunk::identity::KnownVolumes;
 use client::{Client, Credentials};
 use disk::OsDisk;
+use operator::ClientExt;
 use std::{io, net::SocketAddr, os::fd::OwnedFd, path::Path};
 use tokio::net::{TcpListener, TcpSocket};
 

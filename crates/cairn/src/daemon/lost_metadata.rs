@@ -12,6 +12,7 @@ use diagnosis::outage::{Readiness, RestoreAdvice, ServerPaths, unusable_director
 use disk::{Disk, OsDisk};
 use futures::future::join_all;
 use model::{ClusterId, MAX_VOTERS, SetId, absence::mount_point, text::shell_word};
+use operator::ClientExt;
 use std::{io::ErrorKind::WouldBlock, path::Path, sync::Arc, time::Duration};
 use tokio::{task::spawn_blocking, time::timeout};
 use transport::Health;

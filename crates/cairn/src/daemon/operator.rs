@@ -5,6 +5,7 @@ use crate::{config::DEFAULT_CONSOLE, credentials, failure::chain};
 use anyhow::Context;
 use client::{Client, Credentials, Error, UserName, admin::Role, types::PublicKey};
 use meta::Node;
+use operator::ClientExt;
 use std::{collections::BTreeSet, path::Path, time::Duration};
 
 /// The name of the first operator.

@@ -17,6 +17,7 @@ use meta::Node;
 use model::{
     Administrative, ErrorCondition, ErrorKind, Liveness, MAX_VOTERS, NodeId, SetId, Volume,
 };
+use operator::ClientExt;
 use proto::v1::{IdentifyRequest, IdentifyResponse, peer_client::PeerClient};
 use std::{path::Path, sync::Arc, time::Duration};
 use tokio::time::Instant;

@@ -6,6 +6,7 @@ use super::{
 };
 use crate::config::{MetricsDetail, usable_memory};
 use metrics_exporter_prometheus::PrometheusHandle;
+use operator::ClientExt;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::{future::Future, time::Duration};
 use tokio::{net::TcpListener, task::JoinHandle};

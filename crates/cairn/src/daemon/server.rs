@@ -27,6 +27,7 @@ use crate::{
     secret::ShareKeeper,
 };
 use ::meta::{Node, copies::RunningCopies};
+use ::operator::ClientExt;
 use anyhow::Context;
 use chunk::{ChunkServer, DirectoryConnection};
 use client::{Client, Credentials};

@@ -25,6 +25,7 @@ use meta::{
     copies::{FoundCopy, VolumeDir, find_copies, has_quorum},
 };
 use model::{Administrative, ClusterId, ClusterMap};
+use operator::ClientExt;
 use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -14,6 +14,7 @@ use proto::{
     convert::{properties_to, rules_to, versioning_to},
     v1::{self, metadata_client::MetadataClient},
 };
+use std::ops::Range;
 
 impl Client {
     /// Creates a container, and its account if necessary. Returns whether the container is new.
@@ -91,6 +92,19 @@ impl Client {
             call!(metadata, route, Write, MetadataClient::delete_container, request).await?;
         }
         Ok(())
+    }
+
+    /// The periods to which a container cannot be rewound completely, because a version or a delete marker that was
+    /// current then has been deleted permanently. They are in microseconds since 1970, and in order. There are at most
+    /// eight, so some may include times at which nothing is missing.
+    #[boxed]
+    pub async fn lost_history(
+        &self,
+        account: &AccountName,
+        container: &ContainerName,
+    ) -> Result<Vec<Range<u64>>, Error> {
+        let response = self.handle(account, container).fetch().await?;
+        Ok(response.lost_history.iter().map(|period| period.start..period.end).collect())
     }
 }
 

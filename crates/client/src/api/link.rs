@@ -187,7 +187,8 @@ impl LinkObject {
     }
 
     /// Fails the link unless the container keeps the replaced version.
-    pub(crate) fn keep_versions(mut self) -> Self {
+    #[doc(hidden)]
+    pub fn keep_versions(mut self) -> Self {
         self.options.mode = CommitMode::Version;
         self
     }

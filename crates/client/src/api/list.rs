@@ -77,7 +77,8 @@ impl ListObjects {
     }
 
     /// Like [`Self::entries`], with the writers.
-    pub(crate) fn entries_with_writers(self) -> BoxStream<'static, Result<AuthoredEntry, Error>> {
+    #[doc(hidden)]
+    pub fn entries_with_writers(self) -> BoxStream<'static, Result<AuthoredEntry, Error>> {
         let pages = stream::try_unfold(Some(self), |rest: Option<Self>| async move {
             let Some(list) = rest else { return Ok::<_, Error>(None) };
             let Listing { items, next } = list.page_with_writers().await?;
@@ -89,7 +90,8 @@ impl ListObjects {
     }
 
     /// The changes to the whole container that a rewind of one key cannot revert.
-    pub(crate) async fn irreversible_changes(self) -> Result<Vec<v1::IrreversibleChange>, Error> {
+    #[doc(hidden)]
+    pub async fn irreversible_changes(self) -> Result<Vec<v1::IrreversibleChange>, Error> {
         let list = self.versions(true).limit(1);
         let request = v1::ListObjectsRequest { writers: true, ..list.request() };
         Ok(list.send(request).await?.irreversible_changes)

@@ -71,7 +71,7 @@ impl Client {
     #[doc(hidden)]
     #[boxed]
     pub async fn map_and_goals(&self) -> Result<(Arc<ClusterMap>, Arc<Goals>), Error> {
-        self.cluster().map().await?;
+        self.inner.metadata.leader_map().await?;
         self.inner
             .metadata
             .known_map_and_goals()

@@ -124,7 +124,8 @@ impl RepairObject {
         Ok((checked_version, totals))
     }
 
-    pub(crate) async fn check_chunks(
+    #[doc(hidden)]
+    pub async fn check_chunks(
         &self,
         version: Option<Version>,
         from: Option<u64>,

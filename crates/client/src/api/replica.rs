@@ -9,7 +9,7 @@ pub use sync::{SyncData, SyncObject};
 use crate::{
     Client, Error, Source,
     api::multipart::{CreateUpload, PutPart},
-    operator::replication::{Replication, replication_call},
+    management::replication::{Replication, replication_call},
     rpc::{
         container_handle::ContainerHandle, context::ClientContext, metadata::call,
         upload_handle::upload_error,

@@ -105,7 +105,7 @@ pub(crate) async fn fetch_metadata(
 }
 
 /// The description of a version as the metadata node sends it, with the fields that [`Object`] lacks.
-pub(crate) async fn fetch_shown(
+pub async fn fetch_shown(
     handle: &ContainerHandle,
     object: &ObjectName,
     which: Which,
@@ -116,7 +116,7 @@ pub(crate) async fn fetch_shown(
 }
 
 /// A version with the tags, ACL, metadata and expiry that it had at a date; `None` unless a later change recorded them.
-pub(crate) async fn fetch_as_of(
+pub async fn fetch_as_of(
     handle: &ContainerHandle,
     object: &ObjectName,
     which: Which,

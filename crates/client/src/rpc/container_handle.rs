@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 /// A container handle: account and container name, with the metadata client.
 #[derive(Clone)]
-pub(crate) struct ContainerHandle {
+pub struct ContainerHandle {
     pub(crate) metadata: Arc<MetadataRpc>,
     pub(crate) account: AccountName,
     pub(crate) container: ContainerName,
@@ -49,7 +49,7 @@ impl ContainerHandle {
         Ok((response.try_into()?, role))
     }
 
-    pub(crate) async fn fetch(&self) -> Result<v1::Container, Error> {
+    pub async fn fetch(&self) -> Result<v1::Container, Error> {
         let request = v1::ContainerRequest {
             account: self.account.to_string(),
             container: self.container.to_string(),

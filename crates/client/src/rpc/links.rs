@@ -131,7 +131,7 @@ fn slow_bound(fastest: Duration) -> Duration {
 }
 
 /// The results of the probes, by address.
-pub(crate) struct LinkTracker {
+pub struct LinkTracker {
     pool: HttpPool,
     /// Gets the queues that the servers report.
     volumes: Arc<VolumeTracker>,
@@ -144,7 +144,7 @@ impl LinkTracker {
     }
 
     /// Probes a server in the background, unless it was just probed.
-    pub(crate) fn probe(self: &Arc<Self>, address: &str) {
+    pub fn probe(self: &Arc<Self>, address: &str) {
         let started = Instant::now();
         let mut links = self.links.lock();
         let link = links.entry(address.to_owned()).or_default();
@@ -277,12 +277,12 @@ impl LinkTracker {
     }
 
     /// The servers that get no new chunks.
-    pub(crate) fn unreachable(self: &Arc<Self>) -> BTreeSet<String> {
+    pub fn unreachable(self: &Arc<Self>) -> BTreeSet<String> {
         self.probe_where(Link::is_unreachable)
     }
 
     /// The same with those that have missed one probe, for which a stalled chunk does not wait long.
-    pub(crate) fn seemingly_unreachable(self: &Arc<Self>) -> BTreeSet<String> {
+    pub fn seemingly_unreachable(self: &Arc<Self>) -> BTreeSet<String> {
         self.probe_where(Link::seems_unreachable)
     }
 
@@ -298,14 +298,14 @@ impl LinkTracker {
     }
 
     /// Probes the servers whose last probe failed, or took long enough for a slow link.
-    pub(crate) fn probe_suspects(self: &Arc<Self>) {
+    pub fn probe_suspects(self: &Arc<Self>) {
         let fastest = self.links.lock().values().filter_map(Link::best_round_trip).min();
         let bound = slow_bound(fastest.unwrap_or_default());
         self.probe_where(|link| link.round_trips.front().is_none_or(|last| *last > bound));
     }
 
     /// Forgets the servers that have left the cluster, and records which ones have volumes.
-    pub(crate) fn set_servers(&self, all: &BTreeSet<&str>, chunk_servers: &BTreeSet<&str>) {
+    pub fn set_servers(&self, all: &BTreeSet<&str>, chunk_servers: &BTreeSet<&str>) {
         self.links.lock().retain(|address, link| {
             link.relays = chunk_servers.contains(address.as_str());
             all.contains(address.as_str())
@@ -327,7 +327,7 @@ impl LinkTracker {
     }
 
     /// The links that are broken or slow.
-    pub(crate) fn faults(&self) -> Vec<link_report::Link> {
+    pub fn faults(&self) -> Vec<link_report::Link> {
         let describe = |(address, link): (&String, &Link)| {
             let (fault, time) = match link.confirmed_fault() {
                 Some(fault) => (fault.into(), link.failing_since?.elapsed()),

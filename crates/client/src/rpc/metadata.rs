@@ -13,7 +13,8 @@ mod name_owner;
 mod rejection;
 
 pub use caller::WaitingCaller;
-pub(crate) use rejection::{AttemptError, explain_older_release};
+pub use rejection::AttemptError;
+pub(crate) use rejection::explain_older_release;
 
 use crate::{
     Error,
@@ -50,7 +51,7 @@ use transport::{
 };
 
 /// A connection to one metadata node.
-pub(crate) type NodeChannel = InterceptedService<transport::Channel, AuthInterceptor>;
+pub type NodeChannel = InterceptedService<transport::Channel, AuthInterceptor>;
 
 /// The type-erased response of any call.
 type AnyResponse = Box<dyn Any + Send>;
@@ -60,7 +61,7 @@ type SendFn<'a> =
     &'a (dyn Fn(NodeChannel) -> BoxFuture<'a, Result<Response<AnyResponse>, Status>> + Sync);
 
 /// A chunk map can have 8 MiB, and so can a listing page of release 0.5.
-pub(crate) const MAX_MESSAGE_BYTES: usize = 16 << 20;
+pub const MAX_MESSAGE_BYTES: usize = 16 << 20;
 
 /// Ends the error of a call whose servers all present a key that the client does not trust.
 const CHECK_PUBLIC_KEY: &str = "; check the address and the secret. After a change of the secret, \
@@ -68,7 +69,7 @@ const CHECK_PUBLIC_KEY: &str = "; check the address and the secret. After a chan
 
 /// Selects the partition whose leader receives a call.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum CallRoute<'a> {
+pub enum CallRoute<'a> {
     /// The partition that has the container. The errors of the call use these names.
     Container(&'a AccountName, &'a ContainerName, Slot),
     /// The partition that owns the slot.
@@ -91,11 +92,11 @@ impl<'a> CallRoute<'a> {
 }
 
 /// The route to the leader of the directory partition.
-pub(crate) const DIRECTORY: CallRoute<'static> = CallRoute::Partition(PartitionId::DIRECTORY);
+pub const DIRECTORY: CallRoute<'static> = CallRoute::Partition(PartitionId::DIRECTORY);
 
 /// Whether a call changes state, which matters when its outcome is unknown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum CallEffect {
+pub enum CallEffect {
     /// The call only reads.
     Read,
     /// The call changes state, at most once per request ID.
@@ -104,7 +105,9 @@ pub(crate) enum CallEffect {
 
 /// Sends a metadata RPC with routing and retries: `call!(metadata, route, effect, Client::method, request)`. For a
 /// request that the previous release does not know, pass the feature level that it needs as the last argument.
-macro_rules! call {
+#[doc(hidden)]
+#[macro_export]
+macro_rules! metadata_call {
     ($metadata:expr, $route:expr, $effect:ident, $client:ident :: $method:ident, $request:expr
      $(, $level:expr)?) => {{
         let request = $request;
@@ -121,10 +124,10 @@ macro_rules! call {
         })
     }};
 }
-pub(crate) use call;
+pub use metadata_call as call;
 
 /// Adds the feature level header, which tells a server this client's release.
-pub(crate) fn with_level<T>(message: T) -> Request<T> {
+pub fn with_level<T>(message: T) -> Request<T> {
     let mut request = Request::new(message);
     request.metadata_mut().insert(proto::LEVEL_HEADER, model::level::HIGHEST.into());
     request
@@ -151,7 +154,7 @@ fn add_cause(
 }
 
 /// The client for the metadata nodes of a cluster.
-pub(crate) struct MetadataRpc {
+pub struct MetadataRpc {
     shared: Arc<MetadataConnections>,
     session: Arc<AuthSession>,
     /// The trace ID sent with all calls, if set.
@@ -186,7 +189,7 @@ impl std::ops::Deref for MetadataRpc {
 }
 
 /// The state that a client shares with the clients derived from it. A gateway derives a client for each request.
-pub(crate) struct MetadataConnections {
+pub struct MetadataConnections {
     connector: Arc<dyn Connect>,
     seeds: Arc<[String]>,
     call_timeout: Duration,
@@ -200,9 +203,9 @@ pub(crate) struct MetadataConnections {
     /// The partitions whose calls get no response from a leader.
     outages: Mutex<BTreeMap<PartitionId, Outage>>,
     map: Mutex<CachedMap>,
-    pub(crate) links: Arc<LinkTracker>,
+    pub links: Arc<LinkTracker>,
     /// The cluster time, from the timestamps in cluster maps.
-    pub(crate) time: ClusterTime,
+    pub time: ClusterTime,
     /// The clocks of the servers that have reported theirs.
     clocks: Mutex<BTreeMap<String, ClusterTime>>,
 }
@@ -249,7 +252,7 @@ impl MetadataRpc {
     }
 
     /// All known metadata nodes, rotated to a random start.
-    pub(crate) fn known_servers(&self) -> Vec<String> {
+    pub fn known_servers(&self) -> Vec<String> {
         let cached_map = self.known_map();
         let nodes = cached_map.iter().flat_map(|map| map.nodes.iter().map(|n| n.address.clone()));
         let mut addresses: Vec<String> = nodes.chain(self.seeds.iter().cloned()).collect();
@@ -264,7 +267,7 @@ impl MetadataRpc {
     }
 
     /// Returns a handle whose calls must finish by `deadline`.
-    pub(crate) fn until(&self, deadline: Instant) -> Self {
+    pub fn until(&self, deadline: Instant) -> Self {
         self.with_deadline(Some(
             self.absolute_deadline.map_or(deadline, |earlier| earlier.min(deadline)),
         ))
@@ -389,23 +392,23 @@ impl MetadataRpc {
     }
 
     /// The deadline of a call that starts now.
-    pub(crate) fn call_deadline(&self) -> Instant {
+    pub fn call_deadline(&self) -> Instant {
         let deadline = Instant::now() + self.call_timeout;
         self.absolute_deadline.map_or(deadline, |earlier| earlier.min(deadline))
     }
 
     /// Generates a request ID.
-    pub(crate) fn request_id(&self) -> Vec<u8> {
+    pub fn request_id(&self) -> Vec<u8> {
         self.random.bytes::<16>().to_vec()
     }
 
     /// Generates random bytes, for an ID or a key.
-    pub(crate) fn random_bytes<const N: usize>(&self) -> [u8; N] {
+    pub fn random_bytes<const N: usize>(&self) -> [u8; N] {
         self.random.bytes()
     }
 
     /// Retries a call until it gets a definite response or the deadline passes.
-    pub(crate) async fn call<T, F, Fut>(
+    pub async fn call<T, F, Fut>(
         self: &Arc<Self>,
         route: CallRoute<'_>,
         effect: CallEffect,
@@ -543,7 +546,7 @@ impl MetadataRpc {
     }
 
     /// Calls one server as this client's user. Retries once if the token is rejected.
-    pub(crate) async fn attempt<T, F, Fut>(
+    pub async fn attempt<T, F, Fut>(
         &self,
         address: &str,
         deadline: Instant,
@@ -572,7 +575,7 @@ impl MetadataRpc {
     }
 
     /// Calls one server with the current token, without logging in.
-    pub(crate) async fn call_server<T, F, Fut>(
+    pub async fn call_server<T, F, Fut>(
         &self,
         address: &str,
         deadline: Instant,

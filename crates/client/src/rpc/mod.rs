@@ -9,7 +9,7 @@ pub(crate) mod chunk_servers;
 pub(crate) mod container_handle;
 pub(crate) mod context;
 pub(crate) mod links;
-pub(crate) mod metadata;
+pub mod metadata;
 pub(crate) mod request_ids;
 pub(crate) mod session;
 mod unreachable;

@@ -264,15 +264,8 @@ impl Directory for ScriptedServer {
         Ok(Response::new(v1::ClusterMap { time: MAP_TIME, small_bytes, ..map.into() }))
     }
 
-    /// The second node hangs.
-    async fn get_status(&self, _: Request<v1::GetStatusRequest>) -> ScriptedResult<v1::NodeStatus> {
-        if self.name == "two:1" {
-            std::future::pending::<()>().await;
-        }
-        Ok(Response::new(v1::NodeStatus { id: 1, ..Default::default() }))
-    }
-
     never! {
+        get_status: GetStatusRequest => NodeStatus;
         register_volume: RegisterVolumeRequest => RegisterVolumeResponse;
         register_volume_kind: RegisterVolumeRequest => RegisterVolumeResponse;
         set_policy_class: SetPolicyClassRequest => Empty;
@@ -367,11 +360,11 @@ async fn leader_is_found_and_cached() {
 async fn cluster_map_corrects_a_skewed_client_clock() {
     let (client, _) = client([]);
     let clock = MAP_TIME - 7_200_000_000;
-    assert_eq!(client.cluster().time(clock), clock, "no map was fetched yet");
-    client.cluster().map().await.unwrap();
-    let later = client.traced("t".parse().unwrap()).cluster().time(clock);
+    assert_eq!(client.metadata().time.correct(clock), clock, "no map was fetched yet");
+    client.metadata().leader_map().await.unwrap();
+    let later = client.traced("t".parse().unwrap()).metadata().time.correct(clock);
     assert!((MAP_TIME..MAP_TIME + 60_000_000).contains(&later), "{later}");
-    assert_eq!(client.cluster().time(MAP_TIME + 1), MAP_TIME + 1);
+    assert_eq!(client.metadata().time.correct(MAP_TIME + 1), MAP_TIME + 1);
 }
 
 #[tokio::test]
@@ -438,25 +431,12 @@ async fn unreachable_seed_is_unavailable() {
     assert!(matches!(error, Error::Unavailable(_)), "{error:?}");
 }
 
-#[tokio::test(start_paused = true)]
-async fn status_reports_a_hung_node_within_seconds() {
-    let (client, _) = client_with_timeout([], Duration::from_secs(60));
-    client.cluster().cached_map().await.unwrap();
-    let start = tokio::time::Instant::now();
-    let reports = client.cluster().status().await.unwrap();
-    assert!(start.elapsed() < Duration::from_secs(5), "{:?}", start.elapsed());
-    assert!(reports[0].status.is_ok(), "{reports:?}");
-    let error = reports[1].status.as_ref().unwrap_err().to_string();
-    assert!(error.contains("metadata node two:1") && error.contains("ID 2"), "{error}");
-    assert!(error.contains("restart it if it hangs"), "{error}");
-}
-
 /// A client that has the map, with a timeout of ten seconds.
 async fn ready_client(
     actions: impl IntoIterator<Item = (&'static str, ScriptedAction)>,
 ) -> (Client, Arc<ServerScript>) {
     let (client, script) = client_with_timeout(actions, Duration::from_secs(10));
-    client.cluster().cached_map().await.unwrap();
+    client.metadata().map().await.unwrap();
     (client, script)
 }
 

@@ -6,6 +6,7 @@ use cairn_client::{
     admin::{Role, SealingKey},
 };
 use model::level;
+use operator::ClientExt;
 
 fn key_pair(byte: u8) -> (AccessKeyId, SecretKey) {
     (AccessKeyId::generate([byte; 18]), SecretKey::generate([byte; 40]))

@@ -16,6 +16,7 @@ use futures::FutureExt;
 use kvstore::{MemoryStore, Store};
 use meta::{Node, OpenStores, PartitionStores};
 use model::{ChunkName, ClusterId, Error, Policy, Role, SmallObjects, UserKey, UserName};
+use operator::ClientExt;
 use parking_lot::Mutex;
 use proto::v1::{self, directory_client::DirectoryClient, metadata_client::MetadataClient};
 use std::{

@@ -8,6 +8,7 @@ use model::{
     IdentityKind::{self, Group, Policy, Provider, User},
     IdentityName, KmsKey, KmsKeyRef, PoliciesBind, Role, Sealed, SecretKey,
 };
+use operator::ClientExt;
 
 fn new(kind: IdentityKind, name: &str) -> Identity {
     Identity::new(IdentityName::parse(kind, name).unwrap())

@@ -14,6 +14,7 @@ use cairn_client::{
     types::BlobId,
 };
 use model::SmallPlace;
+use operator::ClientExt;
 use std::time::Duration;
 
 const SHORT_INTERVAL: Duration = Duration::from_millis(10);

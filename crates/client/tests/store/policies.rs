@@ -12,6 +12,7 @@ use cairn_client::{
 };
 use futures::{StreamExt, stream};
 use model::{Failures, Goal};
+use operator::ClientExt;
 use proto::v1::{self, upkeep_client::UpkeepClient};
 use std::time::Duration;
 use tokio::sync::oneshot;

@@ -13,6 +13,7 @@ use bytes::Bytes;
 use cairn_client::{InContainer, requests::PolicyChange};
 use futures::future::join_all;
 use model::{Extent, Failures, Goal, Worker, WorkerChange};
+use operator::ClientExt;
 use proto::v1::{self, upkeep_client::UpkeepClient};
 use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 

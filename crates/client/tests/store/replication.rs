@@ -16,6 +16,7 @@ use model::{
     ReplicationMode, ReplicationRule, ReplicationState, ReplicationStep, Version,
     VersionAttributes, VersionDetails, Versioning,
 };
+use operator::ClientExt;
 use proto::v1::{self, replicas_client::ReplicasClient, small_response::Outcome};
 
 const HOLDER: JobId = JobId([1; 16]);

@@ -3,6 +3,7 @@
 use crate::cluster::{StoreFixture, account, container, object, stones};
 use cairn_client::{DescriptionChanges, Versioning};
 use model::{AccessKeyId, Protocol};
+use operator::ClientExt;
 use std::sync::Arc;
 use tokio::sync::Notify;
 use transport::activity::RequestProgress;

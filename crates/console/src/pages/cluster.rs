@@ -14,10 +14,11 @@ use crate::{
 use askama::Template;
 use client::{
     Error, ListedName, PolicyName,
-    admin::{ClusterMap, GoalStatus, MemberReport, Policy, SYSTEM_ACCOUNT},
+    admin::{ClusterMap, MemberReport, Policy, SYSTEM_ACCOUNT},
     types::Method,
 };
 use model::{BACKUPS_CONTAINER, Goals, Right};
+use operator::GoalStatus;
 
 /// The maximum number of backups listed.
 const MAX_BACKUPS: u32 = 10;

@@ -6,7 +6,7 @@ use crate::{
     markup::{Markup, name, prose},
 };
 use askama::Template;
-use client::admin::{Advice, Topic, advice};
+use operator::{Advice, Topic, advice};
 
 /// A list of labels with their values.
 #[derive(Default, Template)]

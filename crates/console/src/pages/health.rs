@@ -13,9 +13,10 @@ use crate::{
     topology::{FailureImpact, TopologyDiagram},
 };
 use askama::Template;
-use client::admin::{Administrative, Liveness, Note, Survey, Worker};
+use client::admin::{Administrative, Liveness, Worker};
 use diagnosis::{PolicyRow, SafetyReport, note_heading};
 use model::{Capacity, clock::is_future};
+use operator::{Note, Survey};
 
 #[derive(Template)]
 #[template(path = "health.html")]

@@ -14,8 +14,9 @@ use crate::{
     request::UserRequest,
 };
 use askama::Template;
-use client::admin::{Administrative, Survey, Topic, VolumeId};
+use client::admin::{Administrative, VolumeId};
 use diagnosis::{domain, volumes_in};
+use operator::{Survey, Topic};
 use std::time::Duration;
 
 #[derive(Template)]

@@ -10,10 +10,8 @@ use crate::{
     request::UserRequest,
 };
 use askama::Template;
-use client::{
-    ErrorKind,
-    admin::{Advice, Failures, GoalPlan, GoalRequest, Warning},
-};
+use client::{ErrorKind, admin::Failures};
+use operator::{Advice, GoalPlan, GoalRequest, Warning};
 
 #[derive(Template)]
 #[template(path = "redundancy.html")]

@@ -12,10 +12,11 @@ use crate::{
     request::UserRequest,
 };
 use askama::Template;
-use client::{AccessKeyId, Error, admin::RewindReport};
+use client::{AccessKeyId, Error};
 use http::StatusCode;
 use jiff::{Timestamp, civil::DateTime, tz::Offset};
 use model::{Action, Subject, VersionId};
+use operator::{ClientExt, RewindReport};
 use std::time::Duration;
 
 const ROUND_DURATION: Duration = Duration::from_secs(10);

@@ -13,9 +13,10 @@ use crate::{
 use askama::Template;
 use client::{
     ErrorKind,
-    admin::{Administrative, Liveness, Survey, Topic, Volume, VolumeId},
+    admin::{Administrative, Liveness, Volume, VolumeId},
 };
 use diagnosis::{RebuildProgress, VolumeName, leaders, volume_state};
+use operator::{Survey, Topic};
 
 #[derive(Template)]
 #[template(path = "volume.html")]

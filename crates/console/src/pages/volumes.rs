@@ -10,8 +10,9 @@ use crate::{
     request::UserRequest,
 };
 use askama::Template;
-use client::admin::{Administrative, Liveness, Survey, Topic, Volume, Worker, WorkerChange};
+use client::admin::{Administrative, Liveness, Volume, Worker, WorkerChange};
 use diagnosis::volume_state;
+use operator::{Survey, Topic};
 
 #[derive(Template)]
 #[template(path = "volumes.html")]

@@ -9,8 +9,9 @@ use crate::{
     request::UserRequest,
 };
 use askama::Template;
-use client::admin::{VolumeId, Worker, WorkerChange, WorkerHealth};
+use client::admin::{VolumeId, Worker, WorkerChange};
 use model::Unit;
+use operator::WorkerHealth;
 
 /// The unit of the field for a rate in bytes.
 const MIB: u64 = 1 << 20;

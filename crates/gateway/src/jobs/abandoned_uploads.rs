@@ -13,6 +13,7 @@ use client::{
 };
 use futures::TryStreamExt;
 use model::{Action, clock::ClockSteps};
+use operator::ClientExt;
 use s3::lifecycle::LifecycleDay;
 use std::time::Duration;
 use tokio::time::sleep;

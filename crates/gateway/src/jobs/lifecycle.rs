@@ -24,6 +24,7 @@ use client::{
     Via, Which, admin::Job, types::AuthoredEntry,
 };
 use model::{Action, ClusterMap, Liveness, Policy, clock::ClockSteps};
+use operator::ClientExt;
 use s3::{
     lifecycle::{
         DueActions, DueTransition, ExpiredVersion, LifecycleConfig, LifecycleDay, LifecycleScan,

@@ -133,8 +133,8 @@ impl<S> Scheduler<S> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use client::WorkerLimits;
     use model::Worker;
+    use operator::WorkerLimits;
     use std::sync::atomic::AtomicU32;
 
     /// Two jobs that are always due: `bad` panics, and `good` counts its turns.

@@ -14,6 +14,7 @@ use client::{
     admin::{ClusterMap, User},
 };
 use model::{ContainerRole, IdentityName, Protocol};
+use operator::ClientExt;
 use s3::storage_class::StorageClasses;
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
@@ -173,7 +174,7 @@ impl Gateway {
     }
 
     /// What all partitions have recently served to this gateway. Callers share one round of requests.
-    pub(crate) async fn availability(&self, map: &ClusterMap) -> client::Availability {
+    pub(crate) async fn availability(&self, map: &ClusterMap) -> operator::Availability {
         let mut last = self.caches.availability.lock().await;
         if let Some((_, availability)) = last.filter(|(at, _)| at.elapsed() < PROBE_INTERVAL) {
             return availability;

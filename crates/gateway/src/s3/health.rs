@@ -5,11 +5,9 @@ use crate::{
     objects::gateway::Gateway,
     s3::error::{Result, S3Result},
 };
-use client::{
-    Availability,
-    admin::{Administrative, ClusterMap, Liveness, Volume},
-};
+use client::admin::{Administrative, ClusterMap, Liveness, Volume};
 use http::Response;
+use operator::Availability;
 use s3::{Code, route::HealthProbe};
 
 /// Responds to a health check with 200, or with 503 and the reason.

@@ -8,6 +8,7 @@ use client::{Client, Error};
 use model::{
     AccountName, Container, ContainerId, DocumentKind, ErrorKind, Frozen, UserName, Versioning,
 };
+use operator::ClientExt;
 use s3::{
     access::acl,
     settings::{BucketSettings, mirror::is_public_in_swift},

@@ -4,6 +4,7 @@ use super::denies::{self, denies_reads};
 use client::{Client, Error};
 use logging::printable;
 use model::{AccountName, ContainerName, DocumentKind, ErrorKind, Subject, UserName, Versioning};
+use operator::ClientExt;
 use s3::settings::S3BucketConfig;
 use std::collections::{BTreeMap, BTreeSet};
 

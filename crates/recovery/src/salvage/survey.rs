@@ -12,13 +12,14 @@ use crate::{
     steps::Progress,
 };
 use bytes::Bytes;
-use client::{Client, Error, LostEntry};
+use client::{Client, Error};
 use diagnosis::words::format_count;
 use futures::{TryStreamExt, future::try_join_all};
 use model::{
     BlobId, ClusterMap, ContainerId, EncryptionMark, ErrorKind, ListedName, Losses, ObjectEntry,
     PartitionId, Remains, Slot, Upload, UploadsQuery, Version,
 };
+use operator::{ClientExt, LostEntry};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,

@@ -7,6 +7,7 @@ use gateway::{
     objects::{cluster_access::ClusterAccess, error::Error as GatewayError},
 };
 use model::sites::{AccountMirror, account_rule};
+use operator::ClientExt;
 use provider::api::ApiClient;
 use replication::account::{AccountCall, AccountClient, SiteState};
 use tokio::time::timeout;

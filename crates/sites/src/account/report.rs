@@ -12,6 +12,7 @@ use model::{
     DetailsQuery, VersionPosition,
     sites::{AccountMirror, MAX_MESSAGES, SUSPENDED_HERE, is_site_user},
 };
+use operator::ClientExt;
 use replication::account::{MAX_BUCKETS, SiteReport, UNSENT};
 use s3::settings::mirror;
 use std::collections::BTreeSet;

@@ -33,6 +33,7 @@ use model::{
     Action,
     sites::{AccountMirror, MirrorRole, SharedState},
 };
+use operator::ClientExt;
 use replication::{
     ErrorKind,
     account::{

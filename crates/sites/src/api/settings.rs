@@ -12,6 +12,7 @@ use client::{
 };
 use gateway::{Gateway, objects::cluster_access::ClusterAccess, s3::site};
 use model::sites::{BucketChange, Configuration, ContainerSettings, SourceSettings, StatementId};
+use operator::ClientExt;
 use replication::{
     Entry, ErrorKind, HELD_SETTINGS,
     wire::{LACKS_POLICY, MAX_BATCH, Reply},

@@ -3,6 +3,7 @@
 use client::{AccountName, Client, ContainerName, Error, ObjectName};
 use diagnosis::{SafetyReport, Verdict, words::format_count};
 use model::sites::AccountMirror;
+use operator::ClientExt;
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,

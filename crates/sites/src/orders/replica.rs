@@ -11,6 +11,7 @@ use model::{
     DocumentKind, Frozen,
     sites::{AccountMirror, MirrorRole},
 };
+use operator::ClientExt;
 use replication::account::{NOT_ARRIVED, PARTLY_CHANGED};
 use std::time::Duration;
 

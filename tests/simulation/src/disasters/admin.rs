@@ -9,10 +9,11 @@ use crate::{buckets::signer::SECRET, machine::EPOCH_SECONDS, random::Rng, worklo
 use bytes::Bytes;
 use client::{
     Client, Error, UserName, Version,
-    admin::{Role, SetId, SetOrder, VolumeId},
+    admin::{Role, SetId, VolumeId},
 };
 use futures::TryStreamExt;
 use model::{BACKUPS_CONTAINER, Method, PartitionId, Policy, SYSTEM_ACCOUNT};
+use operator::{ClientExt, SetOrder};
 use parking_lot::Mutex;
 use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep, sleep_until};

@@ -7,6 +7,7 @@ use futures::{
     TryStreamExt,
     future::{join_all, try_join_all},
 };
+use operator::ClientExt;
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,

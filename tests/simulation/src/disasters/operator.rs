@@ -15,6 +15,7 @@ use crate::{machine::ClusterContext, random::Rng};
 use client::{
     AccountName, Client, ContainerName, Error, ObjectName, UploadId, Version, admin::VolumeId,
 };
+use operator::ClientExt;
 use recovery::{
     drop_lost, put_back,
     salvage::{self, Reason},

@@ -18,9 +18,9 @@
 //! - Corrupt chunks count like missing ones when another loss is recorded. Under faults they do not, because the
 //!   examination of a volume reads for a limited time, which a fault can use up.
 
-use client::admin::Health;
 use kvstore::Read;
 use model::{BlobId, ChunkName, Extent, Passes, PolicyName, VolumeId, Worker};
+use operator::Health;
 use state::{Failure, read};
 use std::{
     collections::{BTreeMap, BTreeSet},

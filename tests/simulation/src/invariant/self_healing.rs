@@ -4,9 +4,10 @@
 //! matches a count from the disks. Each chunk file is referenced or belongs to an aborted blob, and the trash is empty.
 
 use crate::{invariant::convergence::partitions, machine::Machine, observer::Observer};
-use client::admin::{Survey, Verdict, Worker};
+use client::admin::Worker;
 use kvstore::Store;
 use model::{Administrative, Liveness};
+use operator::{Survey, Verdict};
 
 /// Describes the first thing that is not healed, if any. The scrub must have read all chunks after `since`.
 pub fn check(

@@ -16,6 +16,7 @@ use disk::Disk;
 use gateway::{Gateway, ListenerKind};
 use meta::Node;
 use model::SetId;
+use operator::ClientExt;
 use packer::Packer;
 use parking_lot::Mutex;
 use recovery::restore::{self, Environment, Request, Source};

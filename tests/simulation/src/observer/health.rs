@@ -7,9 +7,9 @@ use crate::invariant::{
     redundancy,
 };
 use chunk::files::VolumePaths;
-use client::admin::Health;
 use kvstore::Read;
 use model::Extent;
+use operator::Health;
 use std::{collections::BTreeSet, path::Path};
 
 /// The last heartbeat of a crashed server arrives within this time, unless a link is stalled.

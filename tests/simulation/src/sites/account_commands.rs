@@ -24,6 +24,7 @@ use model::{
     AccountName, ContainerLock, ErrorKind, SYSTEM_ACCOUNT, Versioning,
     sites::{AccountMirror, MirrorRole},
 };
+use operator::ClientExt;
 use sites::orders::{Accept, Failover};
 use std::{cell::Cell, time::Duration};
 use tokio::time::sleep;

@@ -18,6 +18,7 @@ use crate::{
 };
 use futures::future::{join_all, try_join};
 use model::{LockMode, ObjectEntry, ReplicationMode, Retention, VersionPosition, Which};
+use operator::ClientExt;
 use std::{collections::BTreeSet, time::Duration};
 use tokio::time::sleep;
 

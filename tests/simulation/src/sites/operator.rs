@@ -31,6 +31,7 @@ use model::{
     ChangesQuery, Comparison, ContainerLock, CurrentVersion, PauseReason, Peer, ReplicationMode,
     ReplicationRule, Version, VersionAttributes, VersionPosition, Versioning, Which,
 };
+use operator::ClientExt;
 use parking_lot::Mutex;
 use std::{
     collections::BTreeSet,

@@ -3,6 +3,7 @@
 use super::{OBJECTS, WorkloadClient, objects, operator::retry_until_ok, parse, with_timeout};
 use client::{Error, admin::WorkerChange, requests::TrustLevel};
 use futures::future::join_all;
+use operator::ClientExt;
 use std::{ops::Range, time::Duration};
 use tokio::time::sleep;
 

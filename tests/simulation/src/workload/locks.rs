@@ -12,6 +12,7 @@ use crate::{machine::ClusterContext, versions::LOCKED};
 use bytes::Bytes;
 use client::{ContainerLock, Error};
 use model::{Extent, Method, Policy};
+use operator::ClientExt;
 use std::time::Duration;
 use tokio::time::timeout;
 use transport::{Bearer, CAPABILITY, HttpPool, Verbs};

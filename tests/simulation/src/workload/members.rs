@@ -10,6 +10,7 @@ use client::{
     admin::{MembersReport, VolumeId},
 };
 use futures::TryStreamExt;
+use operator::ClientExt;
 use std::{collections::BTreeSet, time::Duration};
 use tokio::time::{Instant, sleep};
 

@@ -10,6 +10,7 @@ use crate::invariant::quota::{MAX_OBJECTS, OBJECT_BYTES};
 use client::{AccountName, ContainerName, Error};
 use futures::future::{join_all, try_join_all};
 use model::{ContainerId, MAX_SMALL_BYTES, PartitionTable, Quota, VolumeId};
+use operator::ClientExt;
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::sleep;
 

@@ -8,10 +8,11 @@ use crate::{
 };
 use client::{
     Error, ListedName, PolicyName, Versioning,
-    admin::{Finding, Repaired, Role, Survey, VolumeId},
+    admin::{Repaired, Role, VolumeId},
 };
 use futures::future::{join_all, try_join_all};
 use model::level;
+use operator::{ClientExt, Finding, Survey};
 use std::time::Duration;
 use tokio::time::sleep;
 

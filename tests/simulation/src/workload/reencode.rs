@@ -13,10 +13,11 @@ use crate::{
 };
 use client::{
     Error, ErrorKind, PolicyName, Version,
-    admin::{GoalRequest, Worker, WorkerChange},
+    admin::{Worker, WorkerChange},
 };
 use futures::future::{OptionFuture, join_all, join3};
 use model::{Failures, Method, Policy};
+use operator::{ClientExt, GoalRequest};
 use std::time::Duration;
 use tokio::time::sleep;
 

@@ -12,12 +12,11 @@ use crate::{
 };
 use bytes::Bytes;
 use client::{
-    AccountName, ContainerName, Error, ErrorKind, ObjectName, PolicyName,
-    admin::{GoalRequest, SetOrder},
-    types::DocumentKind,
+    AccountName, ContainerName, Error, ErrorKind, ObjectName, PolicyName, types::DocumentKind,
 };
 use futures::{TryStreamExt, future::join_all};
 use model::{ContainerId, Failures, PartitionId, PartitionTable};
+use operator::{ClientExt, GoalRequest, SetOrder};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 

@@ -6,6 +6,7 @@ use anyhow::Result;
 use model::{
     AccountName, Claim, ContainerId, SYSTEM_ACCOUNT, Slot, error_condition::set_stays_down,
 };
+use operator::ClientExt;
 use s3::access::{Policy, Principal};
 
 /// What a start can do while a replica set is absent.

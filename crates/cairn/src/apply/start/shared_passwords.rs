@@ -6,6 +6,7 @@ use crate::apply::{Declarations, observed::if_found};
 use client::{Client, Error};
 use gateway::{CONSOLE_KEY_PROPERTY, DECLARED_USER};
 use model::{AccountName, Properties, SYSTEM_ACCOUNT, UserKey, UserName, level};
+use operator::ClientExt;
 
 /// The declared users who have keys, or whose password is ignored. A declared password replaces the stored one anyway.
 pub fn suspects(declarations: &Declarations) -> Vec<UserName> {

@@ -10,12 +10,12 @@ use crate::{
         words::{format_bytes, format_count, format_number},
     },
 };
-use client::admin::Cluster;
 use diagnosis::SpeedReport;
 use model::{
     AccountName, ErrorKind,
     activity::{Activity, Counts, MAX_WINDOW_SECONDS, RequestRecord, Row},
 };
+use operator::{ClientExt, Cluster};
 use serde::Serialize;
 use std::{cmp::Reverse, time::Duration};
 

@@ -14,6 +14,7 @@ use model::{
     AccountName,
     activity::{RequestRecord, TraceBatch, TraceFilter},
 };
+use operator::ClientExt;
 use serde_json::{Value, json};
 use std::{io, num::NonZeroUsize};
 

@@ -6,6 +6,7 @@ use crate::output::{
 };
 use client::Client;
 use model::clock::MAX_TRUSTED_STEP;
+use operator::ClientExt;
 use std::time::UNIX_EPOCH;
 
 pub async fn confirm(client: &Client, plan: bool, output: Output) -> anyhow::Result<()> {

@@ -8,15 +8,13 @@ use crate::{
     identity::now_micros,
     output::{Output, Table, time, words},
 };
-use client::{
-    Client,
-    admin::{Cluster, Levels, NodeId, NodeReport, ReplicaStatus, Warning},
-};
+use client::{Client, admin::NodeId};
 use diagnosis::{
     Kind, Leaders, Problem, WaitingStatus, leaders,
     outage::{BELOW_FLOOR_ADVICE, SetOutage},
 };
 use model::{Administrative, ClusterMap, ErrorKind, Liveness, PartitionId, Subject};
+use operator::{ClientExt, Cluster, Levels, NodeReport, ReplicaStatus, Warning};
 use serde::Serialize;
 use std::time::{Duration, Instant};
 
@@ -301,11 +299,11 @@ pub(super) async fn fetch_status(client: &Client) -> Result<StatusOutput, client
     let responding: Vec<_> = responding.map(|report| report.node.id).collect();
     let links = client.cluster().link_warnings(&map, &responding).await;
     let mut problems = client.cluster().problems(&map, &reports).await;
-    client.name_outages(&map, &mut problems).await;
+    operator::name_outages(client, &map, &mut problems).await;
     let mut status = StatusOutput::new(&map, &reports, problems, &links);
     // The status must not wait for a partition that has no leader.
     if !status.problem_kinds.contains(&Kind::NoLeader.name()) {
-        for warning in client.declaration_warnings(now_micros(client)).await {
+        for warning in operator::declaration_warnings(client, now_micros(client)).await {
             status.healthy = false;
             status.problem_kinds.push(warning.kind());
             status.problems.push(warning.note().text);

@@ -9,8 +9,9 @@ use crate::{
     command::common::session,
     output::{Output, printable, words},
 };
-use client::admin::{Cluster, Garbage, VolumeId, Worker};
+use client::admin::{Garbage, VolumeId, Worker};
 use futures::TryStreamExt;
+use operator::{ClientExt, Cluster};
 use serde_json::json;
 
 pub async fn run(command: GarbageCommand, output: Output) -> anyhow::Result<()> {

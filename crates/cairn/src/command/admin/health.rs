@@ -6,12 +6,12 @@ use crate::{
     failure::Exit,
     output::{Advised, Output, Table},
 };
-use client::{
-    Client, Error,
-    admin::{Cluster, Health, LostObject, StopVerdict, Survey, Topic, Verdict, Warning},
-};
+use client::{Client, Error};
 use diagnosis::{Note, Objection, PolicyRow, SafetyReport, domain, outage::SetOutage};
 use model::NodeId;
+use operator::{
+    ClientExt, Cluster, Health, LostObject, StopVerdict, Survey, Topic, Verdict, Warning,
+};
 use serde::Serialize;
 use std::{
     collections::BTreeSet,
@@ -191,9 +191,10 @@ async fn check_tolerance(
 
 /// The report on a survey, with all warnings. Adds the names of unavailable buckets to the survey's problems.
 pub async fn safety_report(client: &Client, survey: &mut Survey) -> SafetyReport {
-    client.name_outages(&survey.map, &mut survey.problems).await;
+    operator::name_outages(client, &survey.map, &mut survey.problems).await;
     let mut warnings = client.cluster().access_warnings(survey).await;
-    warnings.extend(client.declaration_warnings(crate::identity::now_micros(client)).await);
+    warnings
+        .extend(operator::declaration_warnings(client, crate::identity::now_micros(client)).await);
     SafetyReport::with_warnings(survey, warnings)
 }
 

@@ -9,6 +9,7 @@ use crate::{
 };
 use diagnosis::{domain, volumes_in};
 use model::{Administrative, Liveness, Volume, VolumeId};
+use operator::ClientExt;
 use serde::Serialize;
 use std::time::Duration;
 

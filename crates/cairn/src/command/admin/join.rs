@@ -11,10 +11,8 @@ use crate::{
 use anyhow::Context;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use clap::ValueEnum;
-use client::{
-    admin::{OneTimeToken, TokenKind},
-    types::PublicKey,
-};
+use client::{admin::TokenKind, types::PublicKey};
+use operator::{ClientExt, OneTimeToken};
 use serde::Serialize;
 use std::{
     net::SocketAddr,

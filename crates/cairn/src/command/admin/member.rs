@@ -8,11 +8,12 @@ use crate::{
 };
 use client::{
     Error,
-    admin::{Cluster, MemberReport, MembersReport, NodeId, SetOrder},
+    admin::{MemberReport, MembersReport, NodeId},
 };
 use model::{
     Administrative, ErrorKind, Goals, Liveness, SetId, SetsReport, Subject, Volume, VolumeId,
 };
+use operator::{ClientExt, Cluster, SetOrder};
 use serde::Serialize;
 use std::time::Duration;
 

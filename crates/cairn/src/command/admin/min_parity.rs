@@ -3,6 +3,7 @@
 use crate::output::Output;
 use client::Client;
 use model::{Goals, PolicyName};
+use operator::ClientExt;
 
 pub async fn run(client: &Client, parity: u8, plan: bool, output: Output) -> anyhow::Result<()> {
     let (map, goals) = client.map_and_goals().await?;

@@ -8,8 +8,9 @@ use crate::{
     failure::Exit,
     output::{Advised, Output, words},
 };
-use client::admin::{Cluster, Survey, Topic, VolumeId, Worker};
+use client::admin::{VolumeId, Worker};
 use model::Administrative;
+use operator::{ClientExt, Cluster, Survey, Topic};
 
 pub async fn drain(
     cluster: &Cluster,

@@ -7,6 +7,7 @@ use crate::{
     output::{Output, Table, words},
 };
 use model::{ClusterMap, Goals, Policy, PolicyName, SmallObjects};
+use operator::ClientExt;
 use serde::Serialize;
 
 /// A policy, for `--json`.

@@ -8,12 +8,10 @@ use crate::{
         words::{self, format_count},
     },
 };
-use client::{
-    Client,
-    admin::{Problem, ProblemKind, RepairStatus, ReplicaStatus, SearchStatus},
-};
+use client::Client;
 use diagnosis::{VolumeName, outage::SetOutage};
 use model::{Administrative, ClusterMap, Liveness, Volume, VolumeId};
+use operator::{ClientExt, Problem, ProblemKind, RepairStatus, ReplicaStatus, SearchStatus};
 use serde::Serialize;
 use std::time::{Duration, Instant};
 
@@ -261,7 +259,7 @@ async fn fetch_progress(client: &Client, volume: VolumeId) -> Result<RebuildView
         view.paused = view.paused.or(repairs.paused);
         view.trouble = view.trouble.or(repairs.trouble);
     }
-    view.waits_for = obstacle(&client::admin::problems(&map, &reports));
+    view.waits_for = obstacle(&operator::problems(&map, &reports));
     view.searched = searched / map.partitions.len().max(1) as u32;
     let still_out = map.volume(volume).is_some_and(|v| v.administrative == Administrative::Out);
     view.done = done && view.waiting == 0 && still_out;

@@ -7,10 +7,8 @@ use crate::{
     failure::{Exit, usage},
     output::{Advised, Output},
 };
-use client::{
-    admin::{Cluster, Failures, GoalPlan, GoalRequest, GoalStatus, Survey},
-    types::Subject,
-};
+use client::{admin::Failures, types::Subject};
+use operator::{ClientExt, Cluster, GoalPlan, GoalRequest, GoalStatus, Survey};
 use serde::Serialize;
 
 const NO_GOAL: &str = "no redundancy goal is set: `cairn redundancy set` recommends one";

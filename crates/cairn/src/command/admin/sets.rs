@@ -6,9 +6,9 @@ use crate::{
     config::TimeSpan,
     output::{Output, Table, printable, words},
 };
-use client::admin::{Cluster, SetOrder};
 use diagnosis::outage::SetOutage;
 use model::{MoveReport, MoveSettings, MoveStage, PartitionId, SetId, SetReport, SetsReport};
+use operator::{Cluster, SetOrder};
 use serde::Serialize;
 
 /// The sets and the moves between them, for `--json`.

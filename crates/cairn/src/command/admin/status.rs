@@ -11,9 +11,10 @@ use crate::{
         words::{format_bytes, format_count},
     },
 };
-use client::{Client, Credentials, Error, admin::Verdict};
+use client::{Client, Credentials, Error};
 use diagnosis::{BriefReport, Note, SafetyLevel, SafetyReport, note_heading};
 use model::{AccountName, SYSTEM_ACCOUNT, UsageReport, Worker};
+use operator::{ClientExt, Verdict};
 use serde::Serialize;
 use std::{
     path::PathBuf,

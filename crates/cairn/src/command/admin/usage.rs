@@ -12,10 +12,11 @@ use crate::{
     },
 };
 use anyhow::bail;
-use client::{Client, Error, admin::Cluster};
+use client::{Client, Error};
 use model::{
     AccountName, ContainerName, Sizes, SpaceMeasurement, SpaceReport, SpaceTerm, UsageReport,
 };
+use operator::{ClientExt, Cluster};
 use serde::Serialize;
 use std::time::Duration;
 use tokio::time::Instant;

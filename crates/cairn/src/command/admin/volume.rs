@@ -10,9 +10,10 @@ use crate::{
     failure::Exit,
     output::{Output, Table, printable, time, words},
 };
-use client::{Client, admin::Survey};
+use client::Client;
 use diagnosis::{RebuildProgress, leaders, volume_state};
 use model::{Administrative, ClusterMap, ErrorKind, Liveness, Load, Subject, Volume, VolumeId};
+use operator::{ClientExt, Survey};
 use serde::Serialize;
 use std::time::Duration;
 

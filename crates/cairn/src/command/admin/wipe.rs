@@ -2,8 +2,8 @@
 
 use crate::output::Output;
 use chunk::OfflineVolume;
-use client::admin::Cluster;
 use model::{Administrative, Error, ErrorKind, Subject};
+use operator::Cluster;
 use serde_json::json;
 use std::path::Path;
 

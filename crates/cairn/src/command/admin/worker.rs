@@ -7,7 +7,8 @@ use crate::{
     failure::{Exit, usage},
     output::{Output, Table, printable, time},
 };
-use client::admin::{Cluster, Survey, Worker, WorkerChange, WorkerHealth};
+use client::admin::{Worker, WorkerChange};
+use operator::{ClientExt, Cluster, Survey, WorkerHealth};
 
 pub async fn run(command: WorkerCommand, output: Output) -> anyhow::Result<Exit> {
     let cluster = session::open(&command.access, output).await?.cluster();

@@ -9,6 +9,7 @@ use crate::{
 };
 use client::{Client, Error, UserName, admin::AccessQuestion};
 use model::{AccountName, Action, ContainerName, Identity, IdentityName, Right, Subject};
+use operator::ClientExt;
 use s3::access::{BucketAccess, bucket_key_policy};
 use serde_json::Value;
 

@@ -14,6 +14,7 @@ use crate::{
     output::{Output, Table, printable, time},
 };
 use client::{AccessKeyId, Client, Credentials, SecretKey, UserName, admin::AccessKey};
+use operator::ClientExt;
 use serde::Serialize;
 use serde_json::json;
 use std::{

@@ -9,6 +9,7 @@ use crate::{
 };
 use client::{Client, ClientBuilder, Credentials};
 use model::{AccountName, ContainerId};
+use operator::ClientExt;
 use std::{
     ffi::OsString,
     io,

@@ -1,10 +1,8 @@
 //! Commands that wait for the cluster's background work.
 
 use crate::{config::TimeSpan, output::Output};
-use client::{
-    Error,
-    admin::{Cluster, Survey},
-};
+use client::Error;
+use operator::{Cluster, Survey};
 use std::time::{Duration, Instant};
 
 /// How long a command waits for a new census before it falls back to the last one.

@@ -5,6 +5,7 @@ use crate::output::{Output, printable};
 use client::{Client, Error};
 use futures::{TryStreamExt, future::join_all};
 use model::{AccountName, ContainerId, ContainerName, ErrorKind};
+use operator::ClientExt;
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,

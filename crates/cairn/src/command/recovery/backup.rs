@@ -12,6 +12,7 @@ use anyhow::Context;
 use disk::{Disk, OsDisk};
 use futures::TryStreamExt;
 use meta::backup::{self, BackupHeader, VerifiedBackup};
+use operator::ClientExt;
 use recovery::restore::{self, Plan, Source};
 use serde::Serialize;
 use std::{

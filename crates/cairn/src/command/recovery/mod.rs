@@ -18,6 +18,7 @@ use crate::{
 use client::Client;
 use drop_lost::DropOptions;
 use next::NextStep;
+use operator::ClientExt;
 use recovery::steps::{self, Progress, Step};
 use serde::Serialize;
 use std::time::Duration;

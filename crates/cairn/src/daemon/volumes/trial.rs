@@ -2,9 +2,10 @@
 
 use crate::{config::host_location, failure::chain};
 use chunk::{ChunkServer, OfflineVolume, identity::VolumeIdentity};
-use client::{Client, admin::Cluster};
+use client::Client;
 use disk::OsDisk;
 use model::{Administrative, ClusterMap, Liveness, trial};
+use operator::{ClientExt, Cluster};
 use std::{path::Path, time::Duration};
 use tokio::{task::spawn_blocking, time::sleep};
 

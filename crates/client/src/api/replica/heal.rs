@@ -2,7 +2,7 @@
 
 use crate::{
     Error, Source,
-    operator::replication::{Replication, replication_call},
+    management::replication::{Replication, replication_call},
     read::locate::fetch_shown,
     rpc::{container_handle::ContainerHandle, metadata::call},
     write::{

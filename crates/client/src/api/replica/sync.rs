@@ -280,7 +280,7 @@ impl SyncObject {
         commit_or_abort(handle, &[prepared.blob], orphans, send).await?;
         if let Some((version, modified)) = without_hash {
             let at = VersionPosition { name: self.object.clone(), version };
-            let replication = crate::operator::replication::Replication {
+            let replication = crate::management::replication::Replication {
                 client: client.clone(),
                 handle: handle.clone(),
             };

@@ -30,7 +30,7 @@ const MAX_CONSECUTIVE_HINTS: u32 = 3;
 type AttemptFuture<F> = Either<Pin<Box<F>>, Ready<<F as Future>::Output>>;
 
 /// The result of a call that no server accepted.
-pub(crate) struct CallFailure {
+pub struct CallFailure {
     /// The non-retryable error that ended the call, or else the last error before the deadline.
     pub(super) last_error: AttemptError,
     /// Whether the call was sent to a server that did not report its outcome.
@@ -51,7 +51,7 @@ impl CallFailure {
 
     /// Returns a non-retryable error as is. If the retries ran out instead, returns `Unavailable` with `context` and the last
     /// error.
-    pub(crate) fn or_unavailable(self, context: &str) -> Error {
+    pub fn or_unavailable(self, context: &str) -> Error {
         match self.last_error.retryable {
             true => {
                 Error::unavailable(format!("{context}; last attempt: {}", self.last_error.error))
@@ -69,7 +69,7 @@ impl MetadataRpc {
     /// An attempt on a silent server stays open, since the server may be processing it, and that server is not retried
     /// until the attempt fails. Meanwhile the other servers are tried once a second: if the silent server is hung, one
     /// of them will soon be leader. Returns the first definite response, with its server.
-    pub(crate) async fn call_with_failover<T, F>(
+    pub async fn call_with_failover<T, F>(
         &self,
         deadline: Instant,
         servers: impl Fn(usize) -> Vec<String>,

@@ -1,9 +1,9 @@
 //! The client's cached copy of the cluster map.
 
-use super::{MAX_MESSAGE_BYTES, MetadataRpc, inline_limits::InlineLimits};
+use super::{DIRECTORY, MAX_MESSAGE_BYTES, MetadataRpc, call, inline_limits::InlineLimits};
 use crate::Error;
 use model::{ClusterFeatures, ClusterMap, Goals, PartitionId, SetId};
-use proto::v1;
+use proto::v1::{self, directory_client::DirectoryClient};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::Instant;
 
@@ -27,9 +27,17 @@ pub(super) struct CachedMap {
 
 impl MetadataRpc {
     /// Returns the cached cluster map, and refreshes it in the background if it is over ten seconds old.
-    pub(crate) async fn map(self: &Arc<Self>) -> Result<Arc<ClusterMap>, Error> {
+    pub async fn map(self: &Arc<Self>) -> Result<Arc<ClusterMap>, Error> {
         let map = self.map_with_deadline(self.call_deadline()).await;
         map.map_err(|error| error.traced(self.trace.as_ref()))
+    }
+
+    /// Fetches the cluster map from the directory's leader, and caches it.
+    pub async fn leader_map(self: &Arc<Self>) -> Result<Arc<ClusterMap>, Error> {
+        let (request, sent_at) =
+            (v1::GetMapRequest { leader: true, without_volumes: false }, Instant::now());
+        let response = call!(self, DIRECTORY, Read, DirectoryClient::get_map, request).await?;
+        self.cache_map(response, sent_at)
     }
 
     pub(super) async fn map_with_deadline(
@@ -49,7 +57,7 @@ impl MetadataRpc {
     /// Fetches the map from the first known metadata node that responds.
     async fn fetch_map(&self, deadline: Instant) -> Result<Arc<ClusterMap>, Error> {
         let send = |channel| async move {
-            v1::directory_client::DirectoryClient::new(channel)
+            DirectoryClient::new(channel)
                 .max_decoding_message_size(MAX_MESSAGE_BYTES)
                 .get_map(v1::GetMapRequest::default())
                 .await
@@ -65,23 +73,23 @@ impl MetadataRpc {
     }
 
     /// The cached map, if one was fetched.
-    pub(crate) fn known_map(&self) -> Option<Arc<ClusterMap>> {
+    pub fn known_map(&self) -> Option<Arc<ClusterMap>> {
         self.map.lock().map.as_ref().map(|(map, _)| map.clone())
     }
 
     /// Like [`Self::known_map`], with the goals of the same epoch.
-    pub(crate) fn known_map_and_goals(&self) -> Option<(Arc<ClusterMap>, Arc<Goals>)> {
+    pub fn known_map_and_goals(&self) -> Option<(Arc<ClusterMap>, Arc<Goals>)> {
         let cached = self.map.lock();
         cached.map.as_ref().map(|(map, _)| (map.clone(), cached.goals.clone()))
     }
 
     /// The features that came with the cached map.
-    pub(crate) fn known_features(&self) -> ClusterFeatures {
+    pub fn known_features(&self) -> ClusterFeatures {
         self.map.lock().features
     }
 
     /// The replica set of each partition that is not in set 0, by the cached map.
-    pub(crate) fn known_sets(&self) -> BTreeMap<PartitionId, SetId> {
+    pub fn known_sets(&self) -> BTreeMap<PartitionId, SetId> {
         self.map.lock().partition_sets.clone()
     }
 

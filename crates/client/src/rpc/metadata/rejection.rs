@@ -9,12 +9,12 @@ use tonic::Status;
 pub(super) const OVERLOAD_LAG: Duration = Duration::from_secs(1);
 
 /// A failed attempt, and whether to retry it.
-pub(crate) struct AttemptError {
-    pub(crate) error: model::Error,
+pub struct AttemptError {
+    pub error: model::Error,
     /// Whether to retry, on this server or another.
-    pub(crate) retryable: bool,
+    pub retryable: bool,
     /// Whether the call may have been applied despite the error.
-    pub(crate) may_be_applied: bool,
+    pub may_be_applied: bool,
     /// The leader's address, if the server sent a hint.
     pub(crate) leader: Option<String>,
     /// Whether a server sent the error.

@@ -21,7 +21,7 @@ fn leaving_in(seconds: u64) -> Arc<LeavesAt> {
 #[tokio::test(start_paused = true)]
 async fn no_attempt_begins_after_the_caller_has_gone() {
     let (client, script) = client(vec![("create_account", ScriptedAction::Disconnect); 1000]);
-    client.cluster().cached_map().await.unwrap();
+    client.metadata().map().await.unwrap();
     let error = client.for_caller(leaving_in(0)).create_account(&account()).await.unwrap_err();
     assert!(matches!(error, Error::Unavailable(_)), "{error:?}");
     assert_eq!(script.methods().len(), 0);
@@ -35,7 +35,7 @@ async fn no_attempt_begins_after_the_caller_has_gone() {
 #[tokio::test(start_paused = true)]
 async fn a_caller_waits_only_a_second_for_a_partition_that_has_long_been_silent() {
     let (client, script) = client(vec![("create_account", ScriptedAction::Hang); 1000]);
-    client.cluster().cached_map().await.unwrap();
+    client.metadata().map().await.unwrap();
     let for_caller = client.for_caller(leaving_in(3600));
     for seconds in [11, 1, 1] {
         let started = Instant::now();

@@ -2,6 +2,7 @@
 
 use super::*;
 use model::{ErrorKind, VolumeId};
+use operator::ClientExt;
 use std::path::PathBuf;
 
 async fn files_of(cluster: &StoreFixture, size: usize) -> Vec<PathBuf> {

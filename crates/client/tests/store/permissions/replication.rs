@@ -14,6 +14,7 @@ use cairn_client::{
     types::Sealed,
 };
 use model::CurrentVersion;
+use operator::ClientExt;
 use serde_json::{Value, json};
 
 #[tokio::test]

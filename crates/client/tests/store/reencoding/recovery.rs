@@ -1,9 +1,10 @@
 //! Restores of backups that precede a conversion.
 
 use super::*;
-use cairn_client::admin::{RecoveryReport, Remains};
+use cairn_client::admin::Remains;
 use futures::TryStreamExt;
 use model::{BlobId, Encryption, EncryptionMark, KeyHolder, Protection, Sealed};
+use operator::{ClientExt, RecoveryReport};
 
 async fn backup(cluster: &StoreFixture) -> Vec<u8> {
     cluster.node.backup().unwrap().try_collect::<Vec<_>>().await.unwrap().concat()

@@ -12,6 +12,7 @@ use cairn_client::{
     types::{Precondition, Timings},
 };
 use md5::{Digest, Md5};
+use operator::ClientExt;
 use packer::Packer;
 use std::{io::Cursor, time::Instant};
 

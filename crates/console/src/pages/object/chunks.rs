@@ -7,9 +7,10 @@ use crate::{
 };
 use client::{
     Object,
-    admin::{Explained, Fitness, LocatedChunk, SmallPlace, Topic, advice},
+    admin::{LocatedChunk, SmallPlace},
 };
 use gateway::objects::address::VersionAddress;
+use operator::{Explained, Fitness, Topic, advice};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -61,7 +62,8 @@ impl ChunkTable {
             ));
         }
         let client = request.client().until(Instant::now() + EXPLAIN_TIMEOUT);
-        let explain = client.explain_object(
+        let explain = operator::explain_object(
+            &client,
             address.account,
             address.container,
             address.object,

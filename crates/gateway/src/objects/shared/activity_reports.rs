@@ -3,6 +3,7 @@
 use crate::env::GatewayEnv;
 use client::Client;
 use futures::{FutureExt, future::BoxFuture};
+use operator::ClientExt;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use transport::activity::Recorder;

@@ -167,7 +167,7 @@ pub struct LookupCaches {
     /// The map from the last health check, if it succeeded. The lock is held during the query.
     pub probe: tokio::sync::Mutex<Option<(Instant, Option<Arc<ClusterMap>>)>>,
     /// The same for the state of the partitions.
-    pub availability: tokio::sync::Mutex<Option<(Instant, client::Availability)>>,
+    pub availability: tokio::sync::Mutex<Option<(Instant, operator::Availability)>>,
 }
 
 impl LookupCaches {

@@ -3,6 +3,7 @@
 use boxed::boxed;
 use client::{Client, Error, admin::PartitionId};
 use model::level::FLOOR;
+use operator::ClientExt;
 use parking_lot::Mutex;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};

@@ -1,7 +1,8 @@
 //! Finds out whether this gateway can serve, and reports that to the metadata nodes.
 
-use client::{Client, GatewayFault};
+use client::Client;
 use diagnosis::{STALL_SECONDS, StallDetector};
+use operator::{ClientExt, GatewayFault};
 use parking_lot::Mutex;
 use std::{
     sync::atomic::{AtomicU64, Ordering::Relaxed},

@@ -1,9 +1,9 @@
 //! The state of the workers that run in a gateway, and the limits that an operator has set for them.
 
-use client::WorkerLimits;
 use diagnosis::GatewayWorker;
 use futures::{FutureExt, future::BoxFuture};
 use model::Worker;
+use operator::WorkerLimits;
 use parking_lot::Mutex;
 use provider::api::Throttle;
 use std::{sync::Arc, time::Duration};

@@ -19,9 +19,10 @@ use crate::{
     sets::SET_SIZE,
     workload::{ClientRole, connect},
 };
-use client::{Client, admin::SetOrder};
+use client::Client;
 use futures::{FutureExt, future::LocalBoxFuture};
 use model::SetId;
+use operator::SetOrder;
 use std::{cell::Cell, collections::BTreeMap, rc::Rc, sync::Arc, time::Duration};
 use tokio::{sync::oneshot, task::spawn_local};
 

@@ -12,8 +12,8 @@ use crate::{
     sets::{SET_SIZE, SetsPlan, Variant, tracker::GroupTracker},
     workload::sets::{Witness, pick_busy_partition},
 };
-use client::admin::SetOrder;
 use model::{PartitionId, SetId};
+use operator::SetOrder;
 use std::time::Duration;
 
 const SECOND_SET: SetId = SetId(1);

@@ -110,7 +110,7 @@ impl ScenarioRunner<'_, '_> {
             (self.cluster.active_machines(), self.cluster.context.observer.clone());
         let last_problem = Arc::new(Mutex::new(String::new()));
         let slot = last_problem.clone();
-        let check = move |survey: &client::admin::Survey, since| {
+        let check = move |survey: &operator::Survey, since| {
             let fault = self_healing::check(survey, since, &machines, &observer);
             fault.map(|fault| *slot.lock() = fault).is_none()
         };

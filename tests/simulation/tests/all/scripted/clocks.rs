@@ -2,6 +2,7 @@
 
 use super::steps::{HOUR, container, keep_one_copy, name};
 use client::{ContainerLock, DefaultRetention, Lock, LockMode, Period, Retention};
+use operator::ClientExt;
 use simulation::script::{ScriptedCluster, Setup};
 use std::time::Duration;
 

@@ -5,6 +5,7 @@ use super::steps::{
 };
 use futures::future::join_all;
 use model::PartitionId;
+use operator::ClientExt;
 use simulation::script::{ScriptedCluster, Setup};
 use std::time::Duration;
 

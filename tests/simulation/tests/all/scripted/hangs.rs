@@ -5,6 +5,7 @@ use super::steps::{
     leaders, name, put, wait_until_healthy,
 };
 use futures::future::join;
+use operator::ClientExt;
 use simulation::script::{ScriptedCluster, Setup};
 
 /// Makes four calls, each with a new client that does not know yet which node hangs.

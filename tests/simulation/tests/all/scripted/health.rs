@@ -6,9 +6,10 @@ use super::steps::{
 };
 use client::{
     Error,
-    admin::{Verdict, Worker, WorkerChange},
+    admin::{Worker, WorkerChange},
 };
 use model::VolumeId;
+use operator::{ClientExt, Verdict};
 use simulation::script::Setup;
 use std::time::Duration;
 

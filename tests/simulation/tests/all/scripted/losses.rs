@@ -4,8 +4,9 @@ use super::steps::{
     CONTAINER, HOUR, SECOND, check_objects, container, name, pause_for, put, set_worker, wait_for,
     wait_for_verdict, wait_until_down, wait_until_repaired,
 };
-use client::admin::{Verdict, Worker, WorkerChange};
+use client::admin::{Worker, WorkerChange};
 use model::{ChunkName, VolumeId};
+use operator::{ClientExt, Verdict};
 use simulation::script::{ScriptedCluster, Setup};
 use std::time::Duration;
 

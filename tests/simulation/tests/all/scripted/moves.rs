@@ -7,6 +7,7 @@ use super::steps::{
 use client::admin::Worker;
 use futures::future::join_all;
 use model::VolumeId;
+use operator::ClientExt;
 use simulation::script::{ScriptedCluster, Setup};
 use std::time::Duration;
 

@@ -5,9 +5,10 @@ use super::steps::{
     repair_one_at_a_time, repairs_queued, set_worker, wait_for, wait_for_verdict, wait_until_down,
     wait_until_healthy, wait_until_repaired,
 };
-use client::admin::{Problem, ProblemKind, Verdict, Worker};
+use client::admin::Worker;
 use futures::future::join_all;
 use model::{BlobId, Method, Policy, VolumeId};
+use operator::{ClientExt, Problem, ProblemKind, Verdict};
 use simulation::{observer::Observer, script::Setup};
 use std::{collections::BTreeMap, time::Duration};
 

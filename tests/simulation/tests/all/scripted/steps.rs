@@ -2,10 +2,11 @@
 
 use client::{
     AccountName, Client, ContainerName, InContainer, ObjectName,
-    admin::{Health, Problem, Verdict, Worker, WorkerChange},
+    admin::{Worker, WorkerChange},
 };
 use futures::future::join_all;
 use model::{ChunkName, Liveness, PartitionId, VolumeId};
+use operator::{ClientExt, Health, Problem, Verdict};
 use simulation::{invariant::redundancy, script::ScriptedCluster, workload::ACCOUNT};
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -13,6 +13,7 @@ use model::{
     Identity, IdentityKind, IdentityName,
     iam::{BUILT_IN_POLICIES, built_in_policy},
 };
+use operator::ClientExt;
 use s3::access::arn;
 use serde_json::{Value, json};
 

@@ -12,6 +12,7 @@ use client::Client;
 use futures::future::join_all;
 use http_body_util::{BodyExt, Limited};
 use model::{Administrative, ErrorKind, Subject};
+use operator::ClientExt;
 use serde::Serialize;
 use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
 use transport::{Bearer, HttpPool, Secret, TcpConnector, full_body};

@@ -15,6 +15,7 @@ use client::{
     Client, Credentials, UserKey, UserName,
     admin::{Role, Suspension, User},
 };
+use operator::ClientExt;
 use serde::Serialize;
 use std::path::{Path, PathBuf};
 

@@ -8,12 +8,10 @@ use crate::{
     identity::now_micros,
     output::{Output, printable, words},
 };
-use client::{
-    Client, Error,
-    admin::{IrreversibleChange, RewindReport},
-};
+use client::{Client, Error};
 use jiff::Timestamp;
 use model::{AccountName, ObjectName, Subject};
+use operator::{ClientExt, IrreversibleChange, RewindReport};
 use parking_lot::Mutex;
 use std::time::{Duration, Instant};
 

@@ -16,6 +16,7 @@ use model::{
     AccountName, ContainerLock, ContainerName, ErrorKind, PolicyName, Properties, Quota, Subject,
     Versioning, text::shell_word,
 };
+use operator::ClientExt;
 use serde::Serialize;
 use std::ffi::OsString;
 

@@ -5,8 +5,9 @@ use crate::{
     arguments::ObjectArgs,
     output::{Advised, Table, printable, time, words},
 };
-use client::admin::{Explained, Explanation, Fitness, LocatedChunk, Topic};
+use client::admin::LocatedChunk;
 use model::{ClusterMap, Location, ObjectName, PolicyName, Version, VolumeId};
+use operator::{ClientExt, Explained, Explanation, Fitness, Topic};
 use serde::Serialize;
 
 #[derive(Serialize)]
@@ -38,7 +39,8 @@ pub async fn run(context: &ObjectContext, args: &ObjectArgs) -> anyhow::Result<(
     let ObjectContext { client, account, output } = context;
     let (container, object) = parse_names(args)?;
     let Explained { placed, states, explanation } =
-        client.explain_object(account, &container, &object, args.version.map(Version)).await?;
+        operator::explain_object(client, account, &container, &object, args.version.map(Version))
+            .await?;
     let (map, entry) = (client.cluster().cached_map().await?, &placed.located.object.entry);
     let chunks = placed.located.chunks.iter().zip(states);
     let view = ExplainView {

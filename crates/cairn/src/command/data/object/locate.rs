@@ -10,6 +10,7 @@ use model::{
     AccountName, BlobId, ChunkName, ClusterMap, ContainerName, PolicyName, SmallPlace, Version,
     VolumeId,
 };
+use operator::ClientExt;
 use serde::Serialize;
 use std::time::Duration;
 

@@ -7,6 +7,7 @@ use client::Client;
 use diagnosis::VaultStatus;
 use futures::future::join_all;
 use http::{HeaderValue, Method, StatusCode};
+use operator::ClientExt;
 use serde_json::json;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};

@@ -6,9 +6,9 @@ use crate::{
     raft_group::Group,
     sets::{MoveStep, tracker::GroupTracker},
 };
-use client::admin::SetOrder;
 use kvstore::Store;
 use model::{MoveStage, PartitionId, SetId};
+use operator::SetOrder;
 use std::time::Duration;
 
 /// The first node of a cluster.

@@ -5,9 +5,9 @@ use crate::{
     invariant::convergence::set_of,
     sets::{MoveStep, MoveVictim, tracker::GroupTracker},
 };
-use client::admin::SetOrder;
 use disk::testing::DiskFaults;
 use model::{Holder, PartitionId, SetId};
+use operator::SetOrder;
 use std::time::Duration;
 
 /// Spreads the opening and the discarding of a replica over several ticks, so that a power cut can interrupt them.

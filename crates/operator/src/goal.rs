@@ -1,0 +1,54 @@
+//! Plans and sets redundancy goals.
+
+use crate::{cluster::Cluster, survey::CENSUS_TIMEOUT};
+use boxed::boxed;
+use client::{
+    Error,
+    rpc::metadata::{DIRECTORY, call},
+};
+use diagnosis::{GoalPlan, GoalRequest};
+use model::{Goal, Policy};
+use proto::v1::{self, upkeep_client::UpkeepClient};
+
+impl Cluster {
+    /// Runs a census (redundancy scan), chooses the code for a redundancy goal, and predicts the effect of setting the
+    /// goal. Changes nothing.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if the goal is impossible. The message names what is missing, and the nearest possible goal.
+    #[boxed]
+    pub async fn plan_goal(&self, request: &GoalRequest) -> Result<GoalPlan, Error> {
+        Ok(self.count(CENSUS_TIMEOUT).await?.goal_plan(request)?)
+    }
+
+    /// Sets a goal as planned. New objects follow it at once, and stored objects are re-encoded in the background.
+    /// [`Survey::goal_statuses`](crate::Survey::goal_statuses) shows the progress.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if the cluster map has changed since the plan.
+    #[boxed]
+    pub async fn set_goal(&self, plan: &GoalPlan) -> Result<(), Error> {
+        let GoalPlan { policy, failures, replaces, epoch, method, chunk_blocks, .. } = plan.clone();
+        let request = v1::SetGoalRequest {
+            request_id: self.metadata.request_id(),
+            policy: Some(Policy { name: policy.clone(), method, chunk_blocks, small: None }.into()),
+            goal: Some(Goal { policy, failures, replaces, epoch }.into()),
+            class: plan.class.as_ref().map(ToString::to_string),
+            make_default: plan.make_default,
+        };
+        call!(self.metadata, DIRECTORY, Write, UpkeepClient::set_goal, request).await?;
+        Ok(())
+    }
+
+    /// Sets the least parity that new data may have; 0 allows every policy. Stored objects keep their code.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if the default policy has less parity.
+    #[boxed]
+    pub async fn set_min_parity(&self, parity: u8) -> Result<(), Error> {
+        let request_id = self.metadata.request_id();
+        let request = v1::SetMinParityRequest { request_id, parity: parity.into() };
+        call!(self.metadata, DIRECTORY, Write, UpkeepClient::set_min_parity, request).await?;
+        Ok(())
+    }
+}

@@ -1,0 +1,27 @@
+//! Gathers what the verdict on speed needs.
+
+use crate::cluster::Cluster;
+use boxed::boxed;
+use diagnosis::SpeedReport;
+use model::activity::Activity;
+
+impl Cluster {
+    /// Explains what delays these requests. Disks, links and background work are examined only for the activity of the
+    /// whole cluster, and the report says if they were not. Starts no census, and wakes no disk.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn speed(&self, activity: &Activity) -> SpeedReport {
+        let from_requests = SpeedReport::new(activity, None, &[]);
+        if from_requests.is_idle || !activity.account.is_empty() {
+            return from_requests;
+        }
+        let Ok(survey) = self.survey().await else { return from_requests };
+        let responding: Vec<_> = survey.nodes.iter().map(|node| node.id).collect();
+        let statuses = self.reported_links(&survey.map, &responding).await;
+        let warnings = self.confirm_link_warnings(&survey.map, &statuses).await;
+        let reports = statuses.iter().flat_map(|status| &status.links);
+        let busy = reports.filter(|report| report.processors_exhausted);
+        let busy_daemons = Vec::from_iter(busy.map(|report| report.daemon.as_str()));
+        SpeedReport::with_busy_daemons(activity, Some(&survey), &warnings, &busy_daemons)
+    }
+}
