@@ -154,3 +154,17 @@ fn the_library_has_no_dependency_of_servers_and_chooses_no_provider_for_rustls()
     assert_eq!(features_of("hyper"), Some("client,default,http1,http2"));
     assert_eq!(features_of("rustls"), Some("std"));
 }
+
+#[test]
+fn the_packaged_binary_optimises_the_crates_that_a_release_build_does_not() {
+    let manifest: toml::Table = include_str!("../../Cargo.toml").parse().unwrap();
+    let level = |profile: &str, krate: &str| {
+        manifest["profile"][profile]["package"].get(krate)?.get("opt-level")?.as_integer()
+    };
+    let mut cold = dependencies();
+    cold.retain(|krate, _| level("release", krate) == Some(0));
+    assert!(cold.contains_key("cairn"), "the test found no levels");
+    for krate in cold.keys() {
+        assert_eq!(level("packaged", krate), Some(2), "{krate}");
+    }
+}
