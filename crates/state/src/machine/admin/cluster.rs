@@ -5,13 +5,15 @@ use crate::{
     error::ApplyError,
     kv::{
         self,
-        admin::{cluster, goal},
+        admin::{cluster, goal, iam},
     },
     machine::{ApplyContext, validate},
     read,
     reason::Reason,
 };
-use model::{Method, Node, NodeId, PartitionId, PartitionTable, Policy, PolicyName, level};
+use model::{
+    Method, Node, NodeId, PartitionId, PartitionTable, PoliciesBind, Policy, PolicyName, level,
+};
 use std::collections::BTreeSet;
 
 /// Maximum number of data partitions of a cluster.
@@ -63,7 +65,7 @@ pub(crate) fn init(
     };
     kv::put(&mut cx.txn, cluster::key(), &record)?;
     if cx.partition.feature_level >= level::BOUND_POLICIES {
-        super::identity::bind_all_apis(cx)?;
+        kv::put(&mut cx.txn, iam::policies_bind_key(), &PoliciesBind::All)?;
     }
     Ok(CommandResponse::Created { created: true })
 }
