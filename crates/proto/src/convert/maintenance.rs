@@ -18,13 +18,7 @@ convert_infallible!(ReencodeStatus <=> report::Reencode {
 /// Encodes a worker's settings.
 pub fn setting_to(worker: Worker, setting: WorkerSetting) -> v1::WorkerSetting {
     let WorkerSetting { paused_until, rate, period_seconds, requested } = setting;
-    v1::WorkerSetting {
-        worker: worker.to_string(),
-        paused_until,
-        rate,
-        period_seconds,
-        requested,
-    }
+    v1::WorkerSetting { worker: worker.to_string(), paused_until, rate, period_seconds, requested }
 }
 
 /// Decodes a worker's settings.
