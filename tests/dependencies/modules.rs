@@ -9,10 +9,7 @@ use std::{
 /// The top-level modules of the large crates, in layers from the bottom up. A module may import only modules of
 /// lower layers, so those in the same layer are independent of each other.
 const LAYERS: [(&str, &str); 5] = [
-    (
-        "gateway",
-        "env < http < config < objects < jobs < workers swift s3 < iam public < sts < serve",
-    ),
+    ("gateway", "env < http < config < objects < webhook < swift s3 < public < serve"),
     ("sites", "source_settings stored_data < replica < account bucket < orders api"),
     (
         "client",

@@ -10,28 +10,23 @@
 //! - `env`: the clock and random source, which are injected like the listener and the client.
 //! - `http`: HTTP building blocks, independent of the cluster and of the protocols.
 //! - `objects`: protocol-independent reading, writing and deleting of objects and versions.
-//! - `jobs`: lifecycle rules and notifications. `workers` runs these and the jobs of the crate `sites`.
-//! - `iam`: the IAM API, and the query protocol that STS shares.
+//! - `webhook`: sends the messages of notifications.
 //! - `s3`: the S3 handlers. The crate `s3` has the protocol's pure functions.
-//! - `sts`: temporary keys.
 //! - `swift`: the Swift handlers.
 //! - `public`: whether any API opens a bucket to strangers.
 //!
-//! The crates `sites` and `console` build on the public modules.
+//! The crates `iam`, `jobs`, `sites` and `console` build on the public modules.
 #![forbid(unsafe_code)]
 
 mod config;
 mod env;
 pub mod http;
-pub mod iam;
-pub mod jobs;
 pub mod objects;
 mod public;
 pub mod s3;
 mod serve;
-pub mod sts;
 pub mod swift;
-mod workers;
+pub mod webhook;
 
 pub use crate::http::{
     media_type,
@@ -56,5 +51,4 @@ pub use objects::{
     shared::level::NotReadyError,
 };
 pub use public::public_apis;
-pub use serve::{ConsoleHandler, ListenerKind, serve, serve_tcp};
-pub use workers::run as run_jobs;
+pub use serve::{ConsoleHandler, Handlers, IamHandler, ListenerKind, serve, serve_tcp};

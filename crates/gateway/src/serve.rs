@@ -9,13 +9,12 @@ use crate::{
         server::{self, ClientConnection, ListenerSettings},
         time,
     },
-    iam,
     objects::{
         gateway::Gateway,
         shared::{request_scope::RequestScope, reservation::MemoryReservation},
     },
     s3::{self, site::ReplicaApi},
-    sts, swift,
+    swift,
 };
 use ::s3::route::OtherApi;
 use boxed::boxed;
@@ -41,7 +40,24 @@ pub enum ListenerKind {
     Console,
 }
 
-/// Answers the requests to the console, whose crate is above this one.
+/// The APIs whose crates build on this one.
+pub struct Handlers {
+    /// IAM and STS, on the S3 listener.
+    pub iam: IamHandler,
+    /// The replica API, on the S3 listener.
+    pub replica_api: ReplicaApi,
+    /// Only the console's listener needs this one.
+    pub console: Option<ConsoleHandler>,
+}
+
+/// Answers the calls of IAM and STS.
+pub type IamHandler = for<'a> fn(
+    &'a Gateway,
+    &'a RequestInfo,
+    Request<RequestBody>,
+) -> BoxFuture<'a, Response<transport::Body>>;
+
+/// Answers the requests to the console.
 pub type ConsoleHandler = Arc<
     dyn for<'a> Fn(
             &'a Gateway,
@@ -57,26 +73,24 @@ pub type ConsoleHandler = Arc<
 pub async fn serve_tcp(
     gateway: Gateway,
     kind: ListenerKind,
-    replica_api: ReplicaApi,
-    console: Option<ConsoleHandler>,
+    handlers: Handlers,
     listener: tokio::net::TcpListener,
     shutdown: BoxFuture<'static, ()>,
     drain_timeout: Duration,
 ) {
-    serve(gateway, kind, replica_api, console, listener, shutdown, drain_timeout).await;
+    serve(gateway, kind, handlers, listener, shutdown, drain_timeout).await;
 }
 
-/// Serves connections until `shutdown` completes, as [`transport::accept`] does. Only the console's listener
-/// needs `console`.
+/// Serves connections until `shutdown` completes, as [`transport::accept`] does.
 pub async fn serve(
     gateway: Gateway,
     kind: ListenerKind,
-    replica_api: ReplicaApi,
-    console: Option<ConsoleHandler>,
+    handlers: Handlers,
     listener: impl Listener<Io: ClientConnection>,
     shutdown: impl Future<Output = ()>,
     drain_timeout: Duration,
 ) {
+    let Handlers { iam, replica_api, console } = handlers;
     let config = &gateway.config;
     let protocol = match kind {
         ListenerKind::Swift | ListenerKind::Cdn => Protocol::Swift,
@@ -124,11 +138,7 @@ pub async fn serve(
                     {
                         Some(OtherApi::Sts) => {
                             let origin = request.headers().get(ORIGIN).cloned();
-                            let mut response =
-                                Box::pin(iam::handle(&gateway, &info, request, |call| {
-                                    Box::pin(sts::run(call))
-                                }))
-                                .await;
+                            let mut response = iam(&gateway, &info, request).await;
                             if let Some(cors) = &gateway.config.s3.default_cors {
                                 cors.apply(origin.as_ref(), response.headers_mut());
                             }

@@ -20,7 +20,8 @@ pub use replica::unsent;
 
 use bucket::ReplicationJobs;
 use futures::future::{BoxFuture, join};
-use gateway::{Gateway, ReplicaApi, jobs::schedule};
+use gateway::{Gateway, ReplicaApi};
+use jobs::schedule;
 
 /// The handlers for [`gateway::serve()`].
 pub const REPLICA_API: ReplicaApi = ReplicaApi {
@@ -28,7 +29,7 @@ pub const REPLICA_API: ReplicaApi = ReplicaApi {
     account: |call, account| Box::pin(api::account::serve(call, account)),
 };
 
-/// The jobs of buckets and accounts, for [`gateway::run_jobs`]. They never end.
+/// The jobs of buckets and accounts, for [`jobs::run`]. They never end.
 pub fn jobs(gateway: Gateway) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let control = gateway.workers.replication.clone();

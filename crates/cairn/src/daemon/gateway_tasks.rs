@@ -7,7 +7,7 @@ use crate::{
 };
 use anyhow::Context;
 use client::Client;
-use gateway::{Config, Gateway, GatewayEnv, ListenerKind};
+use gateway::{Config, Gateway, GatewayEnv, Handlers, ListenerKind};
 use std::time::Duration;
 use tokio::{
     net::TcpListener,
@@ -246,11 +246,11 @@ impl GatewayTasks {
         for (api, listener) in self.listeners {
             let stopped = Box::pin(stop.wait());
             let console = (api == ListenerKind::Console).then(console::handler);
+            let handlers = Handlers { iam: iam::handle, replica_api: sites::REPLICA_API, console };
             tasks.spawn(gateway::serve_tcp(
                 gateway.clone(),
                 api,
-                sites::REPLICA_API,
-                console,
+                handlers,
                 listener,
                 stopped,
                 stop.drain,
@@ -267,8 +267,7 @@ impl GatewayTasks {
         }
         if self.runs_jobs {
             // The metadata nodes record the progress of jobs, so jobs can be cancelled at any point.
-            let jobs =
-                gateway::run_jobs(gateway.clone(), name.clone(), sites::jobs(gateway.clone()));
+            let jobs = jobs::run(gateway.clone(), name.clone(), sites::jobs(gateway.clone()));
             let stopped = stop.wait();
             tasks.spawn(async move {
                 tokio::select! {

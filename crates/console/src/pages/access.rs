@@ -18,7 +18,7 @@ use client::{
     AccessKeyId, ErrorKind, SecretKey, UserName,
     admin::{AccessKey, Role, Suspension, User},
 };
-use gateway::sts::assume;
+use iam::sts::assume;
 use model::{Action, Right};
 use s3::sts::TemporaryKey;
 

@@ -15,10 +15,9 @@ use client::{
     Error, ErrorKind, SecretKey, UserKey, UserName,
     admin::{Role, SYSTEM_ACCOUNT, User},
 };
-use gateway::{
-    CONSOLE_KEY_PROPERTY, DECLARED_USER, objects::shared::access_key::CachedAccessKey, sts::assume,
-};
+use gateway::{CONSOLE_KEY_PROPERTY, DECLARED_USER, objects::shared::access_key::CachedAccessKey};
 use http::{StatusCode, Uri};
+use iam::sts::assume;
 use model::IdentityName;
 use percent_encoding::percent_decode_str;
 use s3::access::ParsedPrincipal;

@@ -16,11 +16,11 @@ use crate::{
 use askama::Template;
 use audit::Event;
 use client::{AccessKeyId, Container, ErrorKind, ObjectName, Which};
-use gateway::{
-    objects::{address::VersionAddress, audit_trail::event_on, cluster_access::ClusterAccess},
-    sts::assume,
+use gateway::objects::{
+    address::VersionAddress, audit_trail::event_on, cluster_access::ClusterAccess,
 };
 use http::Uri;
+use iam::sts::assume;
 use model::{Action, Session, iam::ShareLink};
 use s3::{
     query::{escape, escape_path},

@@ -15,11 +15,8 @@ use askama::Template;
 use audit::{Event, Outcome};
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD as BASE64};
 use client::ErrorKind;
-use gateway::{
-    SingleSignOnConfig,
-    objects::shared::oidc::OidcProvider,
-    sts::assume::{HIDDEN_CAUSE, MAX_NAME_BYTES, SessionRequest, is_name_character},
-};
+use gateway::{SingleSignOnConfig, objects::shared::oidc::OidcProvider};
+use iam::sts::assume::{HIDDEN_CAUSE, MAX_NAME_BYTES, SessionRequest, is_name_character};
 use model::{Action, Sealed, Session};
 use s3::{
     Code,

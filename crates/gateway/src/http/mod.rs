@@ -1,6 +1,6 @@
 //! Protocol-independent HTTP: connections, bodies, ranges, conditional requests and dates.
 
-pub(crate) mod access_log;
+pub mod access_log;
 pub mod body;
 pub mod condition;
 pub mod form_data;

@@ -89,7 +89,7 @@ impl Gateway {
     }
 
     /// Like `decide`, for an action of IAM or STS.
-    pub(crate) fn decide_service(&self, request: &ServiceRequest<'_>) -> s3::Result<()> {
+    pub fn decide_service(&self, request: &ServiceRequest<'_>) -> s3::Result<()> {
         access::decide_service(request).inspect_err(|_| {
             let reason = access::explain_service(request).to_string();
             let event = event_on(request.action, request.account, None, None);

@@ -59,7 +59,7 @@ impl S3Bucket {
 
 impl Gateway {
     /// Loads a container's bucket configuration. The role is left empty.
-    pub(crate) async fn with_settings(&self, container: Arc<Container>) -> Result<S3Bucket, Error> {
+    pub async fn with_settings(&self, container: Arc<Container>) -> Result<S3Bucket, Error> {
         let settings = self.settings(&container).await?;
         Ok(S3Bucket { settings, container, role: ContainerRole::default() })
     }

@@ -69,7 +69,7 @@ impl Gateway {
     }
 
     /// Looks up a container and its part in replication, bypassing the cache.
-    pub(crate) async fn container_and_role_uncached(
+    pub async fn container_and_role_uncached(
         &self,
         account: &AccountName,
         container: &ContainerName,

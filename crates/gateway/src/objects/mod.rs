@@ -21,7 +21,7 @@ pub mod archive;
 pub mod attributes;
 pub mod audit_trail;
 pub mod bucket;
-pub(crate) mod bucket_lookup;
+pub mod bucket_lookup;
 pub mod cluster_access;
 pub mod delete;
 pub(crate) mod encryption;

@@ -10,7 +10,7 @@
 //! - `health` serves health checks.
 
 mod aliases;
-pub(crate) mod authenticate;
+pub mod authenticate;
 mod authorize;
 pub mod body;
 mod bucket;
@@ -30,7 +30,7 @@ mod object;
 mod object_acl;
 mod object_lookup;
 mod rate_limit;
-pub(crate) mod response;
+pub mod response;
 pub(crate) mod serve;
 pub mod site;
 mod target_rights;

@@ -1,7 +1,7 @@
 //! When a comparison is due, and one step of it.
 
 use super::target::{JobError, Source, Target};
-use gateway::jobs::schedule::REST_FACTOR;
+use jobs::schedule::REST_FACTOR;
 use model::{
     ComparedRange, Comparison, DataCheck, DetailsPage, DetailsQuery, MAX_STEP_NAMES, PauseReason,
     ReplicationStep, VersionDetails, VersionPosition,

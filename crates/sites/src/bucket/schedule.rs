@@ -2,11 +2,8 @@
 
 use super::{target::SharedBudgets, turn};
 use futures::FutureExt;
-use gateway::{
-    Gateway,
-    jobs::schedule::{DueJob, JobSource},
-    objects::cluster_access::ClusterAccess,
-};
+use gateway::{Gateway, objects::cluster_access::ClusterAccess};
+use jobs::schedule::{DueJob, JobSource};
 use model::ReplicationStatus;
 use std::{
     sync::{

@@ -13,7 +13,7 @@ use chunk::{
     ChunkDependencies, ChunkServer, DirectoryConnection, VolumeConfig, index::MemoryIndexes,
 };
 use disk::Disk;
-use gateway::{Gateway, ListenerKind};
+use gateway::{Gateway, Handlers, ListenerKind};
 use meta::Node;
 use model::SetId;
 use operator::ClientExt;
@@ -266,24 +266,14 @@ impl Machine {
         let links = self.watch_links(context, Some(client.clone()));
         let gateway = Gateway::new(config, client, context.keys().gateway, dependencies);
         let serve = |protocol, listener| {
-            gateway::serve(
-                gateway.clone(),
-                protocol,
-                sites::REPLICA_API,
-                None,
-                listener,
-                pending(),
-                Duration::ZERO,
-            )
+            let handlers =
+                Handlers { iam: iam::handle, replica_api: sites::REPLICA_API, console: None };
+            gateway::serve(gateway.clone(), protocol, handlers, listener, pending(), Duration::ZERO)
         };
         let swift =
             serve(ListenerKind::Swift, SimListener::bind(PORT).await.map_err(boxed_message)?);
         let s3 = serve(ListenerKind::S3, SimListener::bind(S3_PORT).await.map_err(boxed_message)?);
-        let jobs = gateway::run_jobs(
-            gateway.clone(),
-            self.name().to_owned(),
-            sites::jobs(gateway.clone()),
-        );
+        let jobs = jobs::run(gateway.clone(), self.name().to_owned(), sites::jobs(gateway.clone()));
         let reports = gateway.report_activity(self.name(), Box::pin(pending::<()>()));
         tokio::join!(swift, s3, links, jobs, reports);
         Ok(())

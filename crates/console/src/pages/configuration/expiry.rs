@@ -10,7 +10,7 @@ use crate::{
     request::UserRequest,
 };
 use client::{ListedName, UploadsQuery};
-use gateway::jobs::listed_version;
+use jobs::listed_version;
 use s3::lifecycle::{Deletions, LifecycleConfig, LifecycleDay, LifecycleForecast};
 
 /// A count reads at most this many incomplete uploads.

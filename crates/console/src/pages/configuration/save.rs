@@ -12,12 +12,11 @@ use client::{
     types::{DocumentKind, KmsKeyRef},
 };
 use gateway::{
-    jobs::webhook,
     objects::{
         bucket::{check_lockable, check_policy_author},
         cluster_access::ClusterAccess,
     },
-    unworkable_rules,
+    unworkable_rules, webhook,
 };
 use http::HeaderMap;
 use model::Action;

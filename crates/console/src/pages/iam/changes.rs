@@ -7,7 +7,8 @@ use crate::{
     request::UserRequest,
 };
 use audit::{Event, Outcome};
-use gateway::{iam::access::IamAccess, objects::audit_trail::outcome_of};
+use gateway::objects::audit_trail::outcome_of;
+use iam::access::IamAccess;
 use model::{
     Action,
     IdentityKind::{Group, Policy, Provider, Role, User},

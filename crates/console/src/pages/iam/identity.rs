@@ -8,7 +8,7 @@ use crate::{
     request::UserRequest,
 };
 use askama::Template;
-use gateway::iam::access::IamAccess;
+use iam::access::IamAccess;
 use model::{
     Action, Identity,
     IdentityKind::{self, Group, Policy, Role, User},

@@ -9,7 +9,7 @@ use crate::{
     request::UserRequest,
 };
 use askama::Template;
-use gateway::iam::access::IamAccess;
+use iam::access::IamAccess;
 use model::{Action, Right, action::IdentityVerb};
 
 #[derive(Template)]

@@ -14,4 +14,4 @@ pub mod reservation;
 pub(crate) mod session_tokens;
 pub(crate) mod vault;
 pub(crate) mod watchdog;
-pub(crate) mod workers;
+pub mod workers;

@@ -3,7 +3,6 @@
 
 use crate::{
     http::headers,
-    jobs::webhook,
     objects::{
         bucket::{check_lockable, check_no_archive, check_policy_author},
         cluster_access::ClusterAccess,
@@ -15,6 +14,7 @@ use crate::{
         error::{Result, S3Result},
         response,
     },
+    webhook,
 };
 use client::types::DocumentKind;
 use http::{HeaderMap, StatusCode};

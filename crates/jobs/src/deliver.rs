@@ -6,13 +6,9 @@
 //! Touching a bucket asks for a message with its current totals. That message is sent after the turn's events.
 
 use crate::{
-    jobs::{
-        circuit_breaker::WebhookBreaker,
-        event_lane::{DeliveryTurn, Lane, QueueRules},
-        lease::{JobLease, TurnError},
-        webhook::WebhookSender,
-    },
-    objects::{bucket_lookup::S3Bucket, gateway::Gateway},
+    circuit_breaker::WebhookBreaker,
+    event_lane::{DeliveryTurn, Lane, QueueRules},
+    lease::{JobLease, TurnError},
 };
 use client::{
     Event,
@@ -20,6 +16,7 @@ use client::{
     types::{ContainerId, DocumentKind},
 };
 use futures::future::join_all;
+use gateway::{Gateway, objects::bucket_lookup::S3Bucket, webhook::WebhookSender};
 use model::{EventId, EventPage};
 use parking_lot::Mutex;
 use s3::settings::BucketSettings;

@@ -1,13 +1,11 @@
 //! Runs a call of IAM, and writes its response.
 
 use crate::{
-    iam::{
-        access::{IamAccess, denied, store_error},
-        call::QueryCall,
-        names::Names,
-    },
-    s3::error::Result,
+    access::{IamAccess, denied, store_error},
+    call::QueryCall,
+    names::Names,
 };
+use gateway::s3::error::Result;
 use model::{
     AccessKeyId, Action, Identity,
     IdentityKind::{self, Group, Policy, Provider, Role, User},

@@ -1,11 +1,9 @@
 //! Creates, changes and deletes identities, within what an operator has set.
 
-use crate::{
-    iam::access::{IamAccess, denied, store_error},
-    s3::error::{Result, S3Error},
-};
+use crate::access::{IamAccess, denied, store_error};
 use boxed::boxed;
 use client::admin::Role;
+use gateway::s3::error::{Result, S3Error};
 use model::{Action, Identity, IdentityKind, IdentityName, action::IdentityVerb};
 use s3::{
     Code,

@@ -1,19 +1,17 @@
 //! The jobs that a bucket's configurations create: lifecycle passes and event deliveries.
 
 use crate::{
-    jobs::{
-        deliver::{self, DeliveryMemory},
-        lease::{JobLease, TurnError},
-        lifecycle,
-        schedule::{DueJob, JobSource, MIN_POLL_INTERVAL, RETRY_PAUSE},
-    },
-    objects::{cluster_access::ClusterAccess, gateway::Gateway},
+    deliver::{self, DeliveryMemory},
+    lease::{JobLease, TurnError},
+    lifecycle,
+    schedule::{DueJob, JobSource, MIN_POLL_INTERVAL, RETRY_PAUSE},
 };
 use client::{
     Error,
     admin::{Job, JobKind},
 };
 use futures::FutureExt;
+use gateway::{Gateway, objects::cluster_access::ClusterAccess};
 use std::{
     sync::{
         Arc,

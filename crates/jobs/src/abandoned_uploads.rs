@@ -2,9 +2,6 @@
 //!
 //! Gateways need no lease for this, because a repeated abort changes nothing.
 
-use crate::objects::{
-    audit_trail::event_on, bucket_lookup::S3Bucket, cluster_access::ClusterAccess, gateway::Gateway,
-};
 use audit::{Event, Outcome};
 use boxed::boxed;
 use client::{
@@ -12,6 +9,10 @@ use client::{
     admin::SYSTEM_ACCOUNT,
 };
 use futures::TryStreamExt;
+use gateway::{
+    Gateway,
+    objects::{audit_trail::event_on, bucket_lookup::S3Bucket, cluster_access::ClusterAccess},
+};
 use model::{Action, clock::ClockSteps};
 use operator::ClientExt;
 use s3::lifecycle::LifecycleDay;

@@ -1,10 +1,8 @@
 //! Pages of the names of an account's identities.
 
-use crate::{
-    iam::access::{IamAccess, store_error},
-    s3::error::Result,
-};
+use crate::access::{IamAccess, store_error};
 use client::admin::NamePage;
+use gateway::s3::error::Result;
 use model::{Identity, IdentityKind, IdentityName, iam::BUILT_IN_POLICIES};
 use s3::iam::name_order;
 

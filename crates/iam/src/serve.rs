@@ -1,21 +1,22 @@
 //! Serves one call of IAM or STS: form, signature, handler, audit line.
 
-use crate::{
+use crate::{call::QueryCall, respond};
+use audit::{Event, Outcome};
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use gateway::{
+    Gateway,
     http::{
         access_log::LogDetails, body::RequestPayload, headers, linger::RequestBody,
         request_info::RequestInfo,
     },
-    iam::{call::QueryCall, respond},
-    objects::{audit_trail::outcome_of, gateway::Gateway},
+    objects::audit_trail::outcome_of,
     s3::{
         authenticate,
         error::{Result, S3Error},
         response,
     },
 };
-use audit::{Event, Outcome};
-use bytes::Bytes;
-use futures::future::BoxFuture;
 use http::{HeaderMap, Method, Request, Response, header, request::Parts};
 use model::Action;
 use s3::{

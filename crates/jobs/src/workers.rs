@@ -1,12 +1,13 @@
 //! Runs the three workers of a gateway, and exchanges their state for their limits with the metadata nodes.
 
-use crate::{
-    jobs::{abandoned_uploads, bucket_jobs::BucketJobs, schedule},
-    objects::{cluster_access::ClusterAccess, gateway::Gateway, shared::workers::GatewayWorkers},
-};
+use crate::{abandoned_uploads, bucket_jobs::BucketJobs, schedule};
 use boxed::boxed;
 use client::admin::JobKind;
 use futures::future::{BoxFuture, join, join5};
+use gateway::{
+    Gateway,
+    objects::{cluster_access::ClusterAccess, shared::workers::GatewayWorkers},
+};
 use operator::ClientExt;
 use std::time::Duration;
 use tokio::time::sleep;

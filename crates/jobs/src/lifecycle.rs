@@ -7,21 +7,21 @@
 //! A transition only queues a request. The metadata nodes move the data, and ignore a request that is queued already.
 
 use crate::{
-    jobs::{
-        lease::{JobLease, TurnError},
-        schedule::REST_FACTOR,
-    },
-    objects::{
-        archive::VersionArchive,
-        audit_trail::{event_on, removed_version, selected_version},
-        gateway::Gateway,
-        resolve::IndirectKind,
-    },
+    lease::{JobLease, TurnError},
+    schedule::REST_FACTOR,
 };
 use audit::{Event, Outcome};
 use client::{
     Cause, Error, ErrorKind, ListedName, ObjectName, PolicyName, Upload, UploadId, UploadsQuery,
     Via, Which, admin::Job, types::AuthoredEntry,
+};
+use gateway::{
+    Gateway,
+    objects::{
+        archive::VersionArchive,
+        audit_trail::{event_on, removed_version, selected_version},
+        resolve::IndirectKind,
+    },
 };
 use model::{Action, ClusterMap, Liveness, Policy, clock::ClockSteps};
 use operator::ClientExt;

@@ -1,10 +1,13 @@
 //! The calls of STS: their parameters and their responses.
 
 use crate::{
-    iam::call::QueryCall,
-    objects::{cluster_access::ClusterAccess, gateway::Gateway},
-    s3::error::{Result, S3Error},
+    call::QueryCall,
     sts::assume::{self, DEFAULT_SECONDS, HIDDEN_CAUSE, MAX_NAME_BYTES, SessionRequest},
+};
+use gateway::{
+    Gateway,
+    objects::cluster_access::ClusterAccess,
+    s3::error::{Result, S3Error},
 };
 use model::{AccountNumber, Action, IdentityKind, IdentityName, Session};
 use s3::{

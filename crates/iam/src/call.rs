@@ -1,6 +1,6 @@
 //! An authenticated call of IAM or STS.
 
-use crate::{http::request_info::RequestInfo, objects::gateway::Gateway};
+use gateway::{Gateway, http::request_info::RequestInfo};
 use http::HeaderMap;
 use model::{Action, Protocol};
 use s3::{

@@ -1,12 +1,12 @@
 //! A gateway's lease on a job, held for one turn (a time slice).
 
-use crate::{
-    env::GatewayEnv,
-    objects::{bucket_lookup::S3Bucket, cluster_access::ClusterAccess, gateway::Gateway},
-};
 use client::{
     Client, Error, JobStep,
     admin::{Job, JobCounts, JobId},
+};
+use gateway::{
+    Gateway, GatewayEnv,
+    objects::{bucket_lookup::S3Bucket, cluster_access::ClusterAccess},
 };
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;

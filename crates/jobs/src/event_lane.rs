@@ -2,14 +2,14 @@
 //! wait. Each webhook of a bucket has its own *lane* through the bucket's queue, so none waits for another.
 
 use crate::{
-    jobs::{
-        circuit_breaker::WebhookBreaker,
-        lease::{JobLease, TurnError},
-        webhook::{DeliveryError, WebhookSender},
-    },
-    objects::gateway::Gateway,
+    circuit_breaker::WebhookBreaker,
+    lease::{JobLease, TurnError},
 };
 use client::{Container, Event, admin::JobCounts};
+use gateway::{
+    Gateway,
+    webhook::{DeliveryError, WebhookSender},
+};
 use model::{EventId, EventPage};
 use s3::notification::{NotificationConfig, NotificationRule};
 use std::{

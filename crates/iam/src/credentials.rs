@@ -1,13 +1,11 @@
 //! Changes a user's access keys and password, within what an operator has set.
 
 use crate::{
-    iam::{
-        access::{IamAccess, denied, store_error},
-        change::limited,
-    },
-    s3::error::Result,
+    access::{IamAccess, denied, store_error},
+    change::limited,
 };
 use client::{AccessKeyId, SecretKey, UserKey, UserName, admin::Role};
+use gateway::s3::error::Result;
 use model::{Action, Identity};
 use s3::{
     Code,

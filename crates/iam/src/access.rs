@@ -1,10 +1,11 @@
 //! Authorizes an action of IAM, and finds the identities of one account.
 
-use crate::{
-    objects::{cluster_access::ClusterAccess, gateway::Gateway},
+use client::{AccountName, Client, ErrorKind, admin::Role};
+use gateway::{
+    Gateway,
+    objects::cluster_access::ClusterAccess,
     s3::error::{Result, S3Error},
 };
-use client::{AccountName, Client, ErrorKind, admin::Role};
 use model::{Action, Identity, IdentityKind, IdentityName, iam::BUILT_IN_POLICIES};
 use s3::{
     Code,

@@ -1,4 +1,4 @@
-//! AWS's Security Token Service. `iam` reads and authenticates the calls, and `s3::authenticate` accepts the keys.
+//! AWS's Security Token Service. `serve` reads and authenticates the calls, and the gateway accepts the keys.
 //!
 //! - `actions`: the four calls.
 //! - `assume`: who gets which session. The console's single sign-on uses it too.

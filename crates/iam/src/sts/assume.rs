@@ -1,14 +1,14 @@
 //! Starts sessions. All look-ups bypass the caches, because a session outlives them by hours.
 
-use crate::{
+use boxed::boxed;
+use gateway::{
+    Gateway,
     objects::{
         cluster_access::ClusterAccess,
-        gateway::Gateway,
         shared::{access_key::CachedAccessKey, oidc::OidcProvider},
     },
     s3::error::{Result, S3Error},
 };
-use boxed::boxed;
 use model::{IdentityKind, IdentityName, Session};
 use s3::{
     Code,

@@ -1,8 +1,8 @@
 //! The loop of each worker in a gateway: it finds the jobs that are due, and runs a bounded number of them, with a share
 //! for each account. Each worker has slots of its own, so that long transfers and throttled passes delay no webhook.
 
-use crate::objects::shared::workers::WorkerControl;
 use futures::{FutureExt, future::BoxFuture};
+use gateway::objects::shared::workers::WorkerControl;
 use model::{AccountName, ContainerName, Error};
 use std::{
     collections::{BTreeMap, btree_map::Entry},

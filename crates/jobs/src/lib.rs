@@ -3,14 +3,15 @@
 //! Jobs are stored in the metadata. A gateway finds a due job (`schedule`) and leases it for a turn of some
 //! seconds (`lease`). Any gateway can run the next turn.
 
-pub(crate) mod abandoned_uploads;
-pub(crate) mod bucket_jobs;
+mod abandoned_uploads;
+mod bucket_jobs;
 mod circuit_breaker;
 mod deliver;
 mod event_lane;
 mod lease;
 mod lifecycle;
 pub mod schedule;
-pub mod webhook;
+mod workers;
 
 pub use lifecycle::listed_version;
+pub use workers::run;
