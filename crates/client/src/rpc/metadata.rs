@@ -44,7 +44,10 @@ use std::{
     time::Duration,
 };
 use tokio::time::{Instant, timeout_at};
-use tonic::{Request, Response, Status, service::interceptor::InterceptedService};
+use tonic::{
+    Extensions, Request, Response, Status, metadata::MetadataMap,
+    service::interceptor::InterceptedService,
+};
 use transport::{
     AuthInterceptor, ClusterTime, Connect,
     activity::{RequestProgress, Wait},
@@ -128,9 +131,15 @@ pub use metadata_call as call;
 
 /// Adds the feature level header, which tells a server this client's release.
 pub fn with_level<T>(message: T) -> Request<T> {
-    let mut request = Request::new(message);
-    request.metadata_mut().insert(proto::LEVEL_HEADER, model::level::HIGHEST.into());
-    request
+    Request::from_parts(level_header(), Extensions::new(), message)
+}
+
+/// Not generic, so that it is compiled once rather than for each request type.
+#[inline(never)]
+fn level_header() -> MetadataMap {
+    let mut headers = MetadataMap::new();
+    headers.insert(proto::LEVEL_HEADER, model::level::HIGHEST.into());
+    headers
 }
 
 /// Extends the last error of a call in a cluster with several replica sets. There, the last server is often one of a set
@@ -511,7 +520,7 @@ impl MetadataRpc {
         };
         let outcome = tokio::select! {
             biased;
-            outcome = self.call_with_failover(deadline, servers, try_server) => outcome,
+            outcome = self.fail_over(deadline, servers, try_server) => outcome,
             error = self.until_pointless(route.partition(&initial_map), effect) => return Err(timed_out(error)),
         };
         let CallFailure { last_error: mut failure, may_be_applied, explanation } = match outcome {
@@ -605,23 +614,26 @@ impl MetadataRpc {
         };
         match reply {
             Ok(Ok(response)) => Ok(response.into_inner()),
-            Ok(Err(status)) => {
-                self.record_clock(address, &status);
-                let mut failure = AttemptError::from_status(&status);
-                if failure.retryable {
-                    failure.error.message = format!("{address}: {}", failure.error.message);
-                }
-                if failure.error.condition() == Some(ErrorCondition::OtherPublicKey)
-                    && self.is_last_untrusted(address)
-                {
-                    failure.error.kind = ErrorKind::Unauthenticated;
-                    failure.error.message += CHECK_PUBLIC_KEY;
-                    failure.retryable = false;
-                }
-                Err(failure)
-            }
+            Ok(Err(status)) => Err(self.rejected_by(address, &status)),
             Err(_) => Err(self.timeout_error(address)),
         }
+    }
+
+    /// The error of an attempt that ended with `status`.
+    fn rejected_by(&self, address: &str, status: &Status) -> AttemptError {
+        self.record_clock(address, status);
+        let mut failure = AttemptError::from_status(status);
+        if failure.retryable {
+            failure.error.message = format!("{address}: {}", failure.error.message);
+        }
+        if failure.error.condition() == Some(ErrorCondition::OtherPublicKey)
+            && self.is_last_untrusted(address)
+        {
+            failure.error.kind = ErrorKind::Unauthenticated;
+            failure.error.message += CHECK_PUBLIC_KEY;
+            failure.retryable = false;
+        }
+        failure
     }
 
     /// Records that a server has presented another key. Returns whether all have, so that retries are pointless.

@@ -1,10 +1,10 @@
 //! Failover and hedging of one call across metadata servers.
 
-use super::{AttemptError, MetadataRpc};
+use super::{AnyResponse, AttemptError, MetadataRpc};
 use crate::Error;
 use futures::{
-    StreamExt,
-    future::{Either, Ready, ready},
+    FutureExt, StreamExt, TryFutureExt,
+    future::{BoxFuture, Either, Ready, ready},
     stream::FuturesUnordered,
 };
 use model::Backoff;
@@ -28,6 +28,10 @@ const MAX_CONSECUTIVE_HINTS: u32 = 3;
 
 /// An attempt that is still pending, or has finished.
 type AttemptFuture<F> = Either<Pin<Box<F>>, Ready<<F as Future>::Output>>;
+
+/// Starts an attempt on the server with this address.
+type TryServerFn<'a> =
+    &'a (dyn Fn(String) -> BoxFuture<'a, Result<AnyResponse, AttemptError>> + Sync);
 
 /// The result of a call that no server accepted.
 pub struct CallFailure {
@@ -62,6 +66,40 @@ impl CallFailure {
 }
 
 impl MetadataRpc {
+    /// Tries the `servers` in turn until one responds, and returns the response with its server. For rare calls such as
+    /// logins: they share one compiled copy of the loop.
+    pub async fn call_with_failover<T, F>(
+        &self,
+        deadline: Instant,
+        servers: impl Fn(usize) -> Vec<String> + Sync,
+        try_server: impl Fn(String) -> F + Sync,
+    ) -> Result<(String, T), CallFailure>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<T, AttemptError>> + Send,
+    {
+        let erase = |response: T| Box::new(response) as AnyResponse;
+        let (address, response) = self
+            .fail_over_erased(deadline, &servers, &|address| {
+                try_server(address).map_ok(erase).boxed()
+            })
+            .await?;
+        Ok((
+            address,
+            *response.downcast().expect("the response has the type that `try_server` returns"),
+        ))
+    }
+
+    #[inline(never)]
+    fn fail_over_erased<'a>(
+        &'a self,
+        deadline: Instant,
+        servers: &'a (dyn Fn(usize) -> Vec<String> + Sync),
+        try_server: TryServerFn<'a>,
+    ) -> BoxFuture<'a, Result<(String, AnyResponse), CallFailure>> {
+        self.fail_over(deadline, servers, try_server).boxed()
+    }
+
     /// Tries servers in turn until one responds, following leader hints first. When there is no hint, `servers`
     /// supplies the candidates, best first; its argument is the number of attempts so far. Attempts must finish by
     /// `deadline`.
@@ -69,7 +107,7 @@ impl MetadataRpc {
     /// An attempt on a silent server stays open, since the server may be processing it, and that server is not retried
     /// until the attempt fails. Meanwhile the other servers are tried once a second: if the silent server is hung, one
     /// of them will soon be leader. Returns the first definite response, with its server.
-    pub async fn call_with_failover<T, F>(
+    pub(super) async fn fail_over<T, F>(
         &self,
         deadline: Instant,
         servers: impl Fn(usize) -> Vec<String>,
