@@ -116,7 +116,9 @@ pub use write::{commit::Changed, source::Source};
 #[doc(hidden)]
 pub use api::replica::{ReplicaSession, SyncData, SyncObject};
 #[doc(hidden)]
-pub use management::sites::{Sites, list_sites};
+pub use management::sites::{
+    decode as decode_site_record, encode as encode_site_record, list_sites,
+};
 #[doc(hidden)]
 pub use model::{Cause, Event, EventId, EventKind, JobStep, Lookup, Via};
 #[doc(hidden)]

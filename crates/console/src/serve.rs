@@ -23,6 +23,7 @@ use gateway::{
 };
 use http::{Method, Request, Response, StatusCode, Uri, header};
 use model::Role;
+use operator::ClientExt;
 use serde_json::json;
 use std::{mem, sync::Arc};
 use transport::Body;

@@ -1,6 +1,6 @@
 //! The entry points, as methods of the client.
 
-use crate::{cluster::Cluster, rewind::RewindContainer};
+use crate::{cluster::Cluster, rewind::RewindContainer, sites::Sites};
 use client::Client;
 use model::{AccountName, ContainerName};
 
@@ -22,6 +22,10 @@ pub trait ClientExt {
         container: &ContainerName,
         to: u64,
     ) -> RewindContainer;
+
+    /// Returns the API for remotes and account mirrors.
+    #[doc(hidden)]
+    fn sites(&self) -> Sites;
 }
 
 impl ClientExt for Client {
@@ -37,5 +41,9 @@ impl ClientExt for Client {
         to: u64,
     ) -> RewindContainer {
         RewindContainer::new(self, account, container, to)
+    }
+
+    fn sites(&self) -> Sites {
+        Sites::of(self)
     }
 }

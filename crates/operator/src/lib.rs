@@ -34,6 +34,7 @@ mod recovery;
 mod rewind;
 mod salvage;
 mod sets;
+mod sites;
 mod space;
 mod speed;
 mod survey;
@@ -65,6 +66,7 @@ pub use {
     members::Welcome,
     outage::name_outages,
     recovery::{KeepReason, LostEntry, LostPage},
+    sites::Sites,
 };
 
 #[cfg(test)]

@@ -8,11 +8,11 @@ use crate::{
     output::{Output, Table, printable},
 };
 use anyhow::{Context, Result};
-use client::Sites;
 use gateway::RemoteConfig;
 use model::{
     AccessKeyId, AccountName, ErrorKind, ReplicationMode, Sealed, SecretKey, Subject, sites::Remote,
 };
+use operator::{ClientExt, Sites};
 use provider::ProviderKey;
 use serde::Serialize;
 use std::path::Path;

@@ -21,7 +21,7 @@ pub struct ContainerHandle {
 }
 
 impl ContainerHandle {
-    pub(crate) fn route(&self) -> CallRoute<'_> {
+    pub fn route(&self) -> CallRoute<'_> {
         CallRoute::container(&self.account, &self.container)
     }
 

@@ -64,7 +64,7 @@ impl Gateway {
         let of_account = account_remote(rule_remote);
         let name = of_account.unwrap_or(rule_remote);
         let number = AccountNumber::of(account);
-        let sites = self.client.sites().list(Some(number)).await?;
+        let sites = client::list_sites(self.client.metadata(), Some(number)).await?;
         let is_ordered = sites.mirrors.iter().any(|it| it.account == *account && it.remote == name);
         if of_account.is_some() && !is_ordered {
             return Ok(Err(format!(
@@ -125,7 +125,7 @@ impl Gateway {
             return Ok(Some(key));
         }
         let start = cache.begin();
-        let mut sites = self.client.sites().list(Some(number)).await?;
+        let mut sites = client::list_sites(self.client.metadata(), Some(number)).await?;
         let Some(mirror) = sites.mirrors.pop() else { return Ok(None) };
         let Some(remote) = sites.remotes.iter().find(|remote| remote.name == mirror.remote) else {
             return Ok(None);

@@ -8,6 +8,7 @@ use crate::replica::roles::{bucket_names, for_buckets};
 use client::{AccountName, Client, ContainerName, Error, admin::Peer, types::Hash};
 use diagnosis::words::format_count;
 use model::sites::{AccountMirror, SharedMark, SharedState, account_remote, is_site_user};
+use operator::ClientExt;
 use replication::{
     ErrorKind,
     account::{Holdings, SiteState},

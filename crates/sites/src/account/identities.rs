@@ -11,6 +11,7 @@ use model::{
         AccountMirror, SharedChange, SharedItem, SharedMark, SharedName, SharedOutcome, SharedState,
     },
 };
+use operator::ClientExt;
 use replication::account::{AccountCall, MAX_ITEMS, SiteState, fingerprint};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -21,6 +21,7 @@ use gateway::objects::remote::bucket_in_path;
 use model::sites::{
     AccountMirror, MirrorRole, SharedOutcome, account_remote, account_rule, is_site_user,
 };
+use operator::ClientExt;
 use replication::account::{
     AccountCall, HELD_RIGHTS, MAX_BUCKETS, MAX_ITEMS, SETTING_ASIDE, SiteState,
 };

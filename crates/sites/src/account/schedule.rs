@@ -2,9 +2,10 @@
 
 use super::roles;
 use crate::replica::roles::MirroredBuckets;
-use client::{AccountName, Sites, admin::JobId};
+use client::{AccountName, admin::JobId};
 use gateway::{Gateway, objects::cluster_access::ClusterAccess};
 use model::sites::{AccountMirror, MirrorRole};
+use operator::{ClientExt, Sites};
 use std::{collections::BTreeMap, sync::atomic::Ordering};
 use tokio::{
     task::{AbortHandle, JoinSet},

@@ -11,6 +11,7 @@ use crate::{
 use client::{Client, Container, ContainerName, Error};
 use gateway::objects::cluster_access::ClusterAccess;
 use model::sites::{AccountMirror, MirrorRole, SharedItem, SharedMark, account_remote, site_user};
+use operator::ClientExt;
 use replication::account::UNSENT;
 use serde_json::json;
 

@@ -7,6 +7,7 @@ use model::{
     AccountName, ErrorKind, Subject,
     sites::{AccountMirror, account_remote, is_site_user},
 };
+use operator::ClientExt;
 use std::time::Duration;
 
 /// A mirrored account.

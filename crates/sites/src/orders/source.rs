@@ -12,6 +12,7 @@ use model::{
     ReplicationStatus,
     sites::{AccountMirror, MirrorRole},
 };
+use operator::ClientExt;
 use replication::account::SETTING_ASIDE;
 use std::time::Duration;
 

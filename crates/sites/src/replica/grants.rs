@@ -7,6 +7,7 @@ use model::{
     AccountNumber, IdentityKind, TEMP_URL_KEYS,
     sites::{BucketChange, Configuration, SharedName, SourceSettings},
 };
+use operator::ClientExt;
 use s3::{
     access::Policy,
     settings::{

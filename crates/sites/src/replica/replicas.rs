@@ -8,6 +8,7 @@ use client::{AccountName, ContainerName, Error, ErrorKind, Versioning, admin::Pe
 use futures::future::try_join_all;
 use gateway::{Gateway, objects::cluster_access::ClusterAccess};
 use model::sites::{AccountMirror, BucketChange, Contents, SharedOutcome, is_site_user, site_user};
+use operator::ClientExt;
 use replication::account::{MAX_BUCKETS, SETTING_ASIDE};
 use s3::settings::mirror::NEW_REPLICA;
 use std::collections::BTreeSet;

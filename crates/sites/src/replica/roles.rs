@@ -11,6 +11,7 @@ use model::{
     ReplicaRefusal,
     sites::{AccountMirror, BucketChange, account_remote, is_site_user, site_user},
 };
+use operator::ClientExt;
 use replication::account::SETTING_ASIDE;
 use s3::settings::mirror::{StoredConfigs, revoked};
 

@@ -19,6 +19,7 @@ use model::{
     AccountName, ContainerName, ReplicationMode, Sealed,
     sites::{AccountMirror, MirrorRole, Remote},
 };
+use operator::ClientExt;
 use sites::orders::{Accept, Account};
 use std::{cell::Cell, time::Duration};
 use transport::BoxError;

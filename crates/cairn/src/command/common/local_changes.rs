@@ -4,6 +4,7 @@ use super::session;
 use crate::output::{Output, printable};
 use client::Client;
 use model::AccountName;
+use operator::ClientExt;
 
 /// The accounts that this site has a copy of, each with what the site had beyond that copy before a command.
 #[derive(Default)]

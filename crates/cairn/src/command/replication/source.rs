@@ -12,6 +12,7 @@ use crate::{
 };
 use anyhow::{Result, ensure};
 use model::{ErrorKind, PauseReason, ReplicationMode, ReplicationStatus};
+use operator::ClientExt;
 use sites::orders::{activity, is_stuck};
 use std::time::Duration;
 

@@ -13,6 +13,7 @@ use crate::{
 use anyhow::{Result, ensure};
 use client::Client;
 use model::{AccountName, ChangesQuery};
+use operator::ClientExt;
 use sites::orders::activity;
 use std::time::Duration;
 

@@ -4,6 +4,7 @@ use super::{SiteCall, check_count, is_on_partial_change};
 use crate::api::error::Result;
 use client::types::Hash;
 use model::sites::{AccountMirror, SharedChange, SharedMark, SharedName, SharedOutcome};
+use operator::ClientExt;
 use replication::account::{AccountReply, MAX_ITEMS, NOT_ARRIVED, PARTLY_CHANGED, fingerprint};
 use std::collections::{BTreeMap, BTreeSet};
 

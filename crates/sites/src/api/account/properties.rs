@@ -8,6 +8,7 @@ use model::{
     Quota, TEMP_URL_KEYS,
     sites::{AccountMirror, SHARED_GRANTS},
 };
+use operator::ClientExt;
 use replication::account::UNSENT;
 use s3::settings::mirror::revoked;
 
