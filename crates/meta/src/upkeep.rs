@@ -16,10 +16,9 @@ pub use crate::{
         },
     },
     service::{
-        auth::{caller::extensions, rights::admit},
-        calls::CallMetrics,
+        auth::caller::extensions,
         error_status, parse_container,
-        release::check_release,
+        served_call::{CallMetrics, ServedCall},
     },
     storage::scan_pool::{run_listing, run_scan, tenant_of},
     worker::{

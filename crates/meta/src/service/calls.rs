@@ -16,59 +16,38 @@ use super::{
     },
     objects::{archive::writer, quota::quota_account},
 };
-use metrics::{Counter, Histogram};
 use proto::v1::*;
-use std::{sync::OnceLock, time::Duration};
-
-/// The metric handles of one method: a look-up by labels costs more than the update. A daemon installs its recorder
-/// before it serves calls.
-pub struct CallMetrics {
-    call: &'static str,
-    seconds: OnceLock<Histogram>,
-    ok: OnceLock<Counter>,
-    refused: OnceLock<Counter>,
-}
-
-impl CallMetrics {
-    pub const fn new(call: &'static str) -> Self {
-        Self { call, seconds: OnceLock::new(), ok: OnceLock::new(), refused: OnceLock::new() }
-    }
-
-    pub fn record(&self, duration: Duration, is_ok: bool) {
-        let call = self.call;
-        let seconds = || metrics::histogram!("cairn_metadata_seconds", "call" => call);
-        self.seconds.get_or_init(seconds).record(duration);
-        let (calls, outcome) = if is_ok { (&self.ok, "ok") } else { (&self.refused, "refused") };
-        let calls = calls.get_or_init(|| {
-            metrics::counter!("cairn_metadata_calls_total", "call" => call, "outcome" => outcome)
-        });
-        calls.increment(1);
-    }
-}
 
 /// Awaits a handler. The handler of a call that is marked `#[scans]` or `#[lists]` runs in a scan pool.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! run_handler {
-    ($message:ident, $handler:expr) => {
+    ($services:ident, $message:ident, $handler:expr) => {
         $handler.await
     };
-    ($message:ident, $handler:expr, scans) => {
-        $crate::upkeep::run_scan(
-            proto::ResourceNames::account(&$message).map(|_| $crate::upkeep::tenant_of(&$message)),
-            Box::pin(async move { $handler.await }),
-        )
-        .await
-        .unwrap_or_else(|error| Err(error.into()))
-    };
-    ($message:ident, $handler:expr, lists) => {
-        $crate::upkeep::run_listing(
-            $crate::upkeep::tenant_of(&$message),
-            Box::pin(async move { $handler.await }),
-        )
-        .await
-        .unwrap_or_else(|error| Err(error.into()))
-    };
+    ($services:ident, $message:ident, $handler:expr, scans) => {{
+        let tenant =
+            proto::ResourceNames::account(&$message).map(|_| $crate::upkeep::tenant_of(&$message));
+        let owned = $services.clone();
+        let handler = async move {
+            let $services = &owned;
+            $handler.await
+        };
+        $crate::upkeep::run_scan(tenant, Box::pin(handler))
+            .await
+            .unwrap_or_else(|error| Err(error.into()))
+    }};
+    ($services:ident, $message:ident, $handler:expr, lists) => {{
+        let tenant = $crate::upkeep::tenant_of(&$message);
+        let owned = $services.clone();
+        let handler = async move {
+            let $services = &owned;
+            $handler.await
+        };
+        $crate::upkeep::run_listing(tenant, Box::pin(handler))
+            .await
+            .unwrap_or_else(|error| Err(error.into()))
+    }};
 }
 
 /// The handler of a call: a method of `Services`, or a function in the module that the call's line names.
@@ -102,19 +81,14 @@ macro_rules! calls {
                     &self,
                     request: tonic::Request<$request>,
                 ) -> Result<tonic::Response<$response>, tonic::Status> {
-                    use $crate::upkeep::{CallMetrics, admit, check_release, error_status};
-                    let started = tokio::time::Instant::now();
-                    let services: &$crate::Services = self.as_ref();
-                    services.node.check_is_member().map_err(error_status)?;
-                    let services = services.for_call(&request);
-                    check_release(&request).map_err(error_status)?;
-                    $($(let $fact = $fact(&request);)+)?
-                    let message = admit(request).map_err(error_status)?;
-                    let handler = services.clone();
-                    let result = $crate::run_handler!(message, $crate::handler!($name $(, $module)?)(&handler, message $($(, $fact)+)?) $(, $mark)?);
+                    use $crate::upkeep::{CallMetrics, ServedCall};
                     static METRICS: CallMetrics = CallMetrics::new(stringify!($name));
-                    METRICS.record(started.elapsed(), result.is_ok());
-                    result.map(tonic::Response::new).map_err(|error| services.with_clock(error_status(error)))
+                    $($(let $fact = $fact(&request);)+)?
+                    let (headers, extensions, mut message) = request.into_parts();
+                    let call = ServedCall::begin(self.as_ref(), &METRICS, headers, extensions, &mut message)?;
+                    let services = &call.services;
+                    let result = $crate::run_handler!(services, message, $crate::handler!($name $(, $module)?)(services, message $($(, $fact)+)?) $(, $mark)?);
+                    call.end(result)
                 }
             )*
         }

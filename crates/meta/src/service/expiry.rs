@@ -20,7 +20,7 @@ const MAX_FORWARDED_LIFETIME: u64 = 6_000_000;
 
 impl Services {
     /// A clone that serves one call, and knows the call's expiry and sender.
-    pub fn for_call<T>(&self, request: &Request<T>) -> Self {
+    pub(super) fn for_call(&self, request: &Request<()>) -> Self {
         let header = request.metadata().get(EXPIRES_HEADER);
         let expires = header.and_then(|value| value.to_str().ok()?.parse().ok());
         let accepts_recent = request.metadata().contains_key(proto::RECENT_READ_HEADER);
@@ -34,7 +34,7 @@ impl Services {
     }
 
     /// Adds the node's clock to an error, so that the client can correct the expiry of its next attempt.
-    pub fn with_clock(&self, mut status: Status) -> Status {
+    pub(super) fn with_clock(&self, mut status: Status) -> Status {
         if self.expires.is_some() {
             status.metadata_mut().insert(CLOCK_TRAILER, self.node.now().into());
         }

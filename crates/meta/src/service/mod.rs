@@ -5,15 +5,16 @@
 
 pub(crate) mod auth;
 mod bulk_commands;
-pub(crate) mod calls;
+mod calls;
 mod cluster;
 mod containers;
 mod expiry;
 mod iam;
 pub(crate) mod objects;
-pub(crate) mod release;
+mod release;
 mod scan_ahead;
 mod sender;
+pub(crate) mod served_call;
 mod sites;
 
 use crate::{

@@ -13,10 +13,9 @@ use tonic::Request;
 const SAFE_LINKS: u32 = 12;
 
 /// The library states its highest feature level in each call. Other callers, such as chunk servers, state none.
-pub fn check_release<T: Any>(request: &Request<T>) -> Result<(), Error> {
+pub(super) fn check_release(request: &Request<()>, message: &dyn Any) -> Result<(), Error> {
     let header = request.metadata().get(proto::LEVEL_HEADER);
     let stated = header.and_then(|value| value.to_str().ok()?.parse::<u32>().ok());
-    let message = request.get_ref();
     let is_too_old = match stated {
         Some(stated) if is_daemon(request) => stated < level::FLOOR,
         Some(stated) => stated < SAFE_LINKS && prepares_link(message),
@@ -49,12 +48,12 @@ mod tests {
     use transport::{AdmittedCall, Caller, Claims};
 
     fn is_served<T: Any>(caller: Caller, message: T, stated: Option<u32>) -> bool {
-        let mut request = Request::new(message);
+        let mut request = Request::new(());
         request.extensions_mut().insert(AdmittedCall { caller, right: Right::Known });
         if let Some(stated) = stated {
             request.metadata_mut().insert(proto::LEVEL_HEADER, stated.into());
         }
-        check_release(&request).is_ok()
+        check_release(&request, &message).is_ok()
     }
 
     #[test]

@@ -169,18 +169,19 @@ pub(super) fn check_account(
     Ok(())
 }
 
-/// Checks a request, and returns its message.
-pub fn admit<T: RequestChecks>(request: Request<T>) -> Result<T, Error> {
-    let highest_right = highest_right(&request);
-    let (_, extensions, mut message) = request.into_parts();
-    let admitted = extensions.get::<AdmittedCall>().ok_or_else(denied)?;
+/// Checks the message of a request, and may confine it to the caller's account.
+pub(crate) fn check_request(
+    head: &Request<()>,
+    message: &mut dyn RequestChecks,
+) -> Result<(), Error> {
+    let highest_right = highest_right(head);
+    let admitted = head.extensions().get::<AdmittedCall>().ok_or_else(denied)?;
     if let Some(right) = message.extra_right() {
         properties::require(right, highest_right, "this request")?;
     }
     admitted.confine_to_account(|account| message.confine(account));
     check_account(admitted, highest_right, message.account())?;
-    message.check(highest_right)?;
-    Ok(message)
+    message.check(highest_right)
 }
 
 #[cfg(test)]
@@ -189,6 +190,12 @@ mod tests {
     use model::{ErrorKind, Role};
     use std::sync::Arc;
     use transport::Claims;
+
+    fn admit<T: RequestChecks>(request: Request<T>) -> Result<T, Error> {
+        let (headers, extensions, mut message) = request.into_parts();
+        check_request(&Request::from_parts(headers, extensions, ()), &mut message)?;
+        Ok(message)
+    }
 
     fn request<T>(caller: Option<Caller>, right: Right, message: T) -> Request<T> {
         let mut request = Request::new(message);
