@@ -5,6 +5,7 @@
 //!
 //! With a runtime of one thread, as in the simulation, everything stays on that thread.
 
+use boxed::boxed;
 use model::{Error, ErrorKind, error_condition::overloaded};
 use parking_lot::Mutex;
 use proto::ResourceNames;
@@ -13,8 +14,7 @@ use std::{
     future::{pending, poll_fn},
     panic::resume_unwind,
     pin::Pin,
-    sync::{LazyLock, OnceLock},
-    task::Poll,
+    sync::{Arc, LazyLock, OnceLock},
     time::Duration,
 };
 use tokio::{
@@ -127,20 +127,25 @@ pub fn tenant_of(message: &dyn ResourceNames) -> Tenant {
 ///
 /// # Errors
 /// The tenant's other calls leave no thread in time. The handler has then not begun.
-pub async fn run_listing<T: Send + 'static>(
-    tenant: Tenant,
-    mut handler: Work<T>,
-) -> Result<T, Error> {
+pub async fn run_listing<T: Send + 'static>(tenant: Tenant, handler: Work<T>) -> Result<T, Error> {
+    let result = ResultSlot::new();
+    run_in_turns(tenant, result.filled_by(handler)).await?;
+    result.take()
+}
+
+#[boxed]
+async fn run_in_turns(tenant: Tenant, mut handler: Work<()>) -> Result<(), Error> {
     if !is_multi_threaded() {
-        return Ok(CALLS.run(handler).await);
+        CALLS.run(handler).await;
+        return Ok(());
     }
     let mut thread = first_thread(tenant).await?;
     // Each poll of the handler is one turn, and needs a thread's permit.
     let in_turns = async move {
         loop {
             let turn = Turn::begin(thread);
-            if let Poll::Ready(result) = futures::poll!(&mut handler) {
-                return result;
+            if futures::poll!(&mut handler).is_ready() {
+                return;
             }
             drop(turn);
             // Returns when the handler is woken.
@@ -148,7 +153,8 @@ pub async fn run_listing<T: Send + 'static>(
             thread = wait_for_thread(tenant).await;
         }
     };
-    Ok(CALLS.run(in_turns).await)
+    CALLS.run(in_turns).await;
+    Ok(())
 }
 
 /// Runs a handler that scans and writes in the pool for calls. The handler counts against its tenant's share of the
@@ -162,15 +168,44 @@ pub async fn run_scan<T: Send + 'static>(
     tenant: Option<Tenant>,
     handler: Work<T>,
 ) -> Result<T, Error> {
+    let result = ResultSlot::new();
+    run_to_end(tenant, result.filled_by(handler)).await?;
+    result.take()
+}
+
+#[boxed]
+async fn run_to_end(tenant: Option<Tenant>, handler: Work<()>) -> Result<(), Error> {
     let thread = match tenant {
         Some(tenant) if is_multi_threaded() => Some(first_thread(tenant).await?),
         _ => None,
     };
     let work = async move {
         let _thread = thread;
-        handler.await
+        handler.await;
     };
-    Ok(CALLS.run(work).await)
+    CALLS.run(work).await;
+    Ok(())
+}
+
+/// Carries a handler's result past the pool, whose code is then compiled once and not for each type of result.
+struct ResultSlot<T>(Arc<Mutex<Option<T>>>);
+
+impl<T: Send + 'static> ResultSlot<T> {
+    fn new() -> Self {
+        Self(Arc::new(Mutex::new(None)))
+    }
+
+    fn filled_by(&self, handler: Work<T>) -> Work<()> {
+        let slot = self.0.clone();
+        Box::pin(async move {
+            let result = handler.await;
+            *slot.lock() = Some(result);
+        })
+    }
+
+    fn take(self) -> Result<T, Error> {
+        self.0.lock().take().ok_or_else(|| Error::internal("a scan ended without a result"))
+    }
 }
 
 async fn first_thread(tenant: Tenant) -> Result<Permit, Error> {
