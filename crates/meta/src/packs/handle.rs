@@ -34,7 +34,10 @@ impl PartitionHandle {
     }
 
     /// Runs the packer's worker, except while an operator has paused it. Never returns.
-    pub async fn run_worker<W: work::BackgroundTask>(&self, new: impl FnMut() -> W) {
+    pub async fn run_worker<W: work::BackgroundTask + 'static>(
+        &self,
+        new: impl FnMut() -> W + Send,
+    ) {
         self.node.clone().run_worker(model::Worker::Packs, || true, new).await;
     }
 

@@ -120,7 +120,10 @@ fn is_crowded(map: &ClusterMap, extent: &Extent) -> bool {
 
 impl PartitionHandle {
     /// Runs the worker while this node leads the partition, except during a pause. Never returns.
-    pub async fn run_reencoder<W: work::BackgroundTask>(&self, new: impl FnMut() -> W) {
+    pub async fn run_reencoder<W: work::BackgroundTask + 'static>(
+        &self,
+        new: impl FnMut() -> W + Send,
+    ) {
         let is_active = || self.partition.is_leader() && self.partition.is_converted();
         self.node.clone().run_worker(Worker::Reencode, is_active, new).await;
     }

@@ -29,6 +29,7 @@ use crate::{
     storage::{fence, scan_pool},
 };
 use boxed::boxed;
+use futures::future::BoxFuture;
 use model::{Error, Passes, SetLayout, Worker};
 use state::{AdvanceWorker, Command, LogTime};
 use std::{future::Future, time::Duration};
@@ -135,36 +136,65 @@ impl Node {
 
     /// Runs a worker whenever `is_active` returns true and no operator has paused it, but not before the directory is
     /// converted. Never returns.
-    pub async fn run_worker<W: BackgroundTask>(
+    pub fn run_worker<'a, W: BackgroundTask + 'static>(
         self,
         worker: Worker,
-        is_active: impl Fn() -> bool,
-        mut new: impl FnMut() -> W,
-    ) {
-        let meter = self.workers.register(worker);
-        // This fails only if the directory has stopped, which ends the node.
-        let mut applied = self.directory().watch_applied();
-        if applied.wait_for(|_| self.directory().is_converted()).await.is_err() {
-            return std::future::pending().await;
-        }
-        let is_paused = || self.registry.settings().pause(worker, self.time()).is_some();
-        let new = || PacedTask { task: new(), node: self.clone(), had_work: true };
-        work::run(worker, WorkMeter::clone(&meter), || is_active() && !is_paused(), new).await;
+        is_active: impl Fn() -> bool + Send + Sync + 'a,
+        mut new: impl FnMut() -> W + Send + 'a,
+    ) -> BoxFuture<'a, ()> {
+        let new = move || -> Box<dyn AnyTask> { Box::new(new()) };
+        self.run_any_worker(worker, Box::new(is_active), Box::new(new))
+    }
+
+    /// Not generic over the worker, so that the runner is compiled once.
+    #[inline(never)]
+    fn run_any_worker<'a>(
+        self,
+        worker: Worker,
+        is_active: Box<dyn Fn() -> bool + Send + Sync + 'a>,
+        mut new: Box<dyn FnMut() -> Box<dyn AnyTask> + Send + 'a>,
+    ) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let meter = self.workers.register(worker);
+            // This fails only if the directory has stopped, which ends the node.
+            let mut applied = self.directory().watch_applied();
+            if applied.wait_for(|_| self.directory().is_converted()).await.is_err() {
+                return std::future::pending().await;
+            }
+            let is_paused = || self.registry.settings().pause(worker, self.time()).is_some();
+            let new = || PacedTask { task: new(), node: self.clone(), had_work: true };
+            work::run(worker, WorkMeter::clone(&meter), || is_active() && !is_paused(), new).await;
+        })
+    }
+}
+
+/// A [`BackgroundTask`] of any type.
+trait AnyTask: Send {
+    fn boxed_step<'a>(&'a mut self, meter: &'a WorkMeter)
+    -> BoxFuture<'a, Result<NextStep, Error>>;
+}
+
+impl<W: BackgroundTask> AnyTask for W {
+    fn boxed_step<'a>(
+        &'a mut self,
+        meter: &'a WorkMeter,
+    ) -> BoxFuture<'a, Result<NextStep, Error>> {
+        Box::pin(self.step(meter))
     }
 }
 
 /// A worker whose pauses are longer while its node is idle.
-struct PacedTask<W> {
-    task: W,
+struct PacedTask {
+    task: Box<dyn AnyTask>,
     node: Node,
     /// Whether the previous step found work. The first wait after work is left to the runner, which then records that
     /// the worker is no longer busy.
     had_work: bool,
 }
 
-impl<W: BackgroundTask> BackgroundTask for PacedTask<W> {
+impl BackgroundTask for PacedTask {
     async fn step(&mut self, meter: &WorkMeter) -> Result<NextStep, Error> {
-        let next = self.task.step(meter).await?;
+        let next = self.task.boxed_step(meter).await?;
         let had_work = std::mem::replace(&mut self.had_work, next == NextStep::More);
         match next {
             NextStep::Wait(interval) if interval >= IDLE_INTERVAL && !had_work => {
