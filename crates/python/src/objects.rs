@@ -5,8 +5,8 @@ use crate::{
     error::{BindingError, Result},
 };
 use client::{
-    AccountName, Client, ContainerName, Description, Error, GetObject, Object, ObjectName,
-    PutObject, Source, requests::TrustLevel, types::Timings,
+    AccountName, Client, Condition, ContainerName, Description, Error, GetObject, Object,
+    ObjectName, PutObject, Source, requests::TrustLevel, types::Timings,
 };
 use serde_json::{Value, json};
 use std::path::PathBuf;
@@ -126,10 +126,13 @@ pub fn put(client: &Client, arguments: &Arguments, source: Source) -> Result<Put
     if let Some(true) = arguments.get("encrypt")? {
         put = put.encrypt();
     }
+    if let Some(precondition) = arguments.get("precondition")? {
+        put = put.condition(Condition::Latest(precondition));
+    }
     Ok(with!(
         put, arguments,
         mime_type: String, expect_etag: String, kms_key: String,
-        properties, policy, md5, autocreate, content, precondition, delete_at
+        properties, policy, md5, autocreate, content, delete_at
     ))
 }
 
