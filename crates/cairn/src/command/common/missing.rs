@@ -1,7 +1,7 @@
 //! The errors for buckets and accounts that do not exist.
 
 use super::input;
-use crate::output::printable;
+use crate::output::{Output, printable};
 use client::{Client, Error};
 use model::{AccountName, ContainerName, ErrorKind, Right, Subject, text::shell_word};
 use std::{ffi::OsStr, time::Duration};
@@ -75,6 +75,21 @@ pub async fn check_account(client: &Client, account: Option<&AccountName>) -> Re
 pub async fn is_account_missing(client: &Client, account: &AccountName) -> bool {
     let client = client.until(Instant::now() + HINT_TIMEOUT);
     matches!(check_account(&client, Some(account)).await, Err(Error::NoSuchAccount(_)))
+}
+
+/// Warns if S3 knows a new bucket's name as that of another account's bucket.
+pub async fn warn_if_name_is_taken(
+    client: &Client,
+    account: &AccountName,
+    bucket: &ContainerName,
+    output: Output,
+) {
+    let client = client.until(Instant::now() + HINT_TIMEOUT);
+    if let Ok(Some(owner)) = other_owner(&client, account, bucket).await {
+        output.warning(&format!(
+            "account {owner} has a bucket {bucket} too, and holds that name in S3"
+        ));
+    }
 }
 
 fn owner_text(owner: &AccountName, bucket: &ContainerName) -> String {

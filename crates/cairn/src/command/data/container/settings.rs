@@ -101,6 +101,7 @@ pub async fn create(
         }
         if created {
             unworkable::warn_of_name(container, output);
+            Box::pin(missing::warn_if_name_is_taken(client, account, container, output)).await;
             if policy.is_some() {
                 warn_of_policy(client, container, policy.as_ref(), output).await;
             }
