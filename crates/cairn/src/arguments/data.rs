@@ -159,7 +159,7 @@ pub struct ContainerCommand {
 /// The commands for containers.
 #[derive(Debug, Subcommand)]
 pub enum ContainerAction {
-    /// Create buckets; existing buckets are not an error
+    /// Create buckets; an existing one is an error only if its settings differ
     #[command(after_help = "\
 Examples:
   cairn bucket create photos

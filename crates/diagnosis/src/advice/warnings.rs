@@ -170,7 +170,7 @@ impl Warning {
             Self::DeclarationsUnapplied { daemon, declarations } => note(
                 "apply",
                 format!("{daemon} has not applied all its declarations: {}", declarations.join("; ")),
-                "correct the declarations and restart that daemon, or enforce its file with `cairn apply FILE`".to_owned(),
+                "correct that daemon's variables or file, and restart it; if it has a file, `cairn apply FILE` enforces that".to_owned(),
             ),
             Self::GatewayWorkerPaused { worker, seconds, .. } => note(
                 "worker",

@@ -216,8 +216,9 @@ pub(super) const UNRECORDED: &str = "permanent deletions were not recorded befor
 pub(super) const INCOMPLETE_SINCE: &str = "versions that were current since that time were deleted permanently, so \
     some objects can only get an older version, or stay missing";
 
-pub(super) const KEY_LIMITS: &str = "disable the key first; the rewind covers objects, not bucket settings, users or \
-    keys; writes with a password or with another key count as somebody else's, even if this key created them";
+pub(super) const KEY_LIMITS: &str = "if the key still works, disable it first; the rewind covers objects, not bucket \
+    settings, users or keys; writes with a password or with another key count as somebody else's, even if this key \
+    created them";
 
 pub(super) const CONTINUED: &str = "the rewind took several rounds, and each checked only its own objects: if the key \
     was still enabled, disable it and rewind again";
