@@ -14,8 +14,8 @@ use crate::{
     },
 };
 use model::{
-    ContainerId, Error, ErrorKind, ObjectName, PolicyName, Precondition, RequestId, Subject,
-    Version, Which,
+    ContainerId, Error, ErrorCondition, ErrorKind, ObjectName, PolicyName, Precondition, RequestId,
+    Subject, Version, Which, error_condition::overloaded,
 };
 use proto::{
     convert::{conditions_from, rules_from, which_from},
@@ -203,10 +203,7 @@ async fn run_deletions<T: Send>(
             }
             // Any other error fails the whole request. On a retry, the successful deletions return the same results. If
             // the caller does not retry, some of the objects may already be deleted.
-            Err(_) if may_be_applied => {
-                let why = "the request failed partway: some of the objects may have been deleted";
-                return Err(Error::indeterminate(why).into());
-            }
+            Err(cause) if may_be_applied => return Err(failed_partway(cause.into()).into()),
             Err(other) => return Err(other),
         }
     }
@@ -215,6 +212,16 @@ async fn run_deletions<T: Send>(
         outcomes.insert(index, Err(error));
     }
     Ok(outcomes)
+}
+
+/// An overload stays one, so that the caller slows down and repeats the request.
+fn failed_partway(cause: Error) -> Error {
+    let why = "the request failed partway, and some of the objects may have been deleted";
+    let message = format!("{why}: {}", cause.message);
+    match cause.condition() {
+        Some(ErrorCondition::Overloaded) => overloaded(ErrorKind::Indeterminate, &message),
+        _ => Error::indeterminate(message),
+    }
 }
 
 pub(super) fn object_error(error: Error) -> Error {
@@ -232,4 +239,23 @@ pub(super) fn derived_id(request: &[u8], index: usize) -> Vec<u8> {
 pub(super) fn concerns_one_object(error: &Error) -> bool {
     error.subject == Subject::Object
         && !matches!(error.kind, ErrorKind::Unavailable | ErrorKind::Indeterminate)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::future::ready;
+
+    #[tokio::test]
+    async fn a_request_that_fails_partway_names_its_cause_and_stays_an_overload() {
+        let overload = overloaded(ErrorKind::Unavailable, "the replicas are busy");
+        for cause in [overload, Error::unavailable("a disk hangs")] {
+            let deletions = [Ok(()), Err(cause.clone().into())].map(ready);
+            let failure = run_deletions(deletions.into_iter(), DeniedItems::default()).await;
+            let error = Error::from(failure.unwrap_err());
+            assert_eq!(error.kind, ErrorKind::Indeterminate);
+            assert_eq!(error.condition(), cause.condition());
+            assert!(error.message.ends_with(&cause.message), "{error}");
+        }
+    }
 }
