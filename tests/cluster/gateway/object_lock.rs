@@ -74,6 +74,9 @@ fn no_request_removes_or_changes_a_locked_version() {
     let refused = gateway.command("object lock v large --legal-hold");
     assert!(refused.stderr.contains("lock the copy"), "{}", refused.stderr);
     gateway.put("c/outer?multipart-manifest=put", br#"[{"path": "v/large"}]"#);
+    let refused = gateway.command("object link c outer v linked");
+    assert!(refused.stderr.contains("would not protect"), "{}", refused.stderr);
+    gateway.command("object link c outer c linked").ok();
     for path in ["v/large?".to_owned(), format!("{large}&")] {
         gateway.assert_response(
             ("DELETE", &format!("{path}multipart-manifest=delete"), "", ""),

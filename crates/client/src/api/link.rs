@@ -78,6 +78,7 @@ impl Link {
             source: self.handle,
             source_object: self.object,
             source_which: self.which,
+            may_lock_manifest: false,
         }
     }
 }
@@ -127,6 +128,7 @@ pub struct LinkObject {
     source: ContainerHandle,
     source_object: ObjectName,
     source_which: Which,
+    may_lock_manifest: bool,
 }
 
 awaitable!(LinkObject => Linked);
@@ -193,6 +195,13 @@ impl LinkObject {
         self
     }
 
+    /// Lets the link of a Swift large object or symlink be locked. For callers that save or restore a version.
+    #[doc(hidden)]
+    pub fn may_lock_manifest(mut self) -> Self {
+        self.may_lock_manifest = true;
+        self
+    }
+
     /// Whether to create a missing container. Defaults to the client's setting.
     pub fn autocreate(mut self, autocreate: bool) -> Self {
         self.autocreate = autocreate;
@@ -232,6 +241,9 @@ impl LinkObject {
         });
         let description = self.build_description(&object.description);
         description.check()?;
+        if !self.may_lock_manifest && !model::redirects_of(&description.properties).is_empty() {
+            Box::pin(self.check_unlocked()).await?;
+        }
         self.resolve_protection(object)?;
         let (committed, failures) = match PartPager::of(&self.source, &object.entry) {
             Some(parts) => Box::pin(self.link_parts(&parts, &object.entry, description)).await?,
@@ -256,6 +268,23 @@ impl LinkObject {
             waiting,
             failures,
         })
+    }
+
+    /// Rejects the link of a manifest that would be locked, because the lock would not protect its segments.
+    async fn check_unlocked(&self) -> Result<(), Error> {
+        let default_retention = match self.handle.show().await {
+            Ok(container) => container.lock.and_then(|lock| lock.default),
+            Err(Error::NoSuchContainer(_)) => None,
+            Err(error) => return Err(error),
+        };
+        if default_retention.is_none() && self.options.lock.is_empty() {
+            return Ok(());
+        }
+        Err(Error::invalid(format!(
+            "{} is a Swift large object or symlink, and the link's lock would not protect the objects that hold its \
+             data: copy it through Swift or S3, which stores the data itself",
+            self.source_object
+        )))
     }
 
     /// Determines the link's owner, ACL and encryption. The link shares the source's bytes, so it is encrypted exactly

@@ -136,6 +136,7 @@ impl VersionArchive {
             .version(entry.version)
             .to(account, &self.container, &name)
             .autocreate(false)
+            .may_lock_manifest()
             .delete_at(entry::readable_until(entry));
         match link.await {
             Ok(_) => Ok(()),

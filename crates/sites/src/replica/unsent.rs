@@ -261,7 +261,11 @@ impl FormerSource<'_> {
         }
         let link = |lock| {
             let link = self.client.link_object(self.account, self.name, name).version(*version);
-            link.to(system, store, name).content(content).delete_at(None).lock(lock)
+            link.to(system, store, name)
+                .content(content)
+                .delete_at(None)
+                .lock(lock)
+                .may_lock_manifest()
         };
         let linked = match link(lock).await {
             // The retention has ended.

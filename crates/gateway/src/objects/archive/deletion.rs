@@ -167,6 +167,7 @@ async fn restore_previous(
             .link_object(account, &archive.container, &entry.name)
             .version(previous.entry.version)
             .to(account, address.container, address.object)
+            .may_lock_manifest()
             .delete_at(entry::readable_until(&previous.entry));
         let link = conditions.iter().cloned().fold(link, client::requests::LinkObject::condition);
         match link.await {
