@@ -535,7 +535,7 @@ pub struct Which {
 /// Times are in seconds since 1970.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Condition {
-    #[prost(oneof = "condition::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11")]
+    #[prost(oneof = "condition::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12")]
     pub kind: ::core::option::Option<condition::Kind>,
 }
 /// Nested message and enum types in `Condition`.
@@ -570,6 +570,9 @@ pub mod condition {
         /// means never. Needs feature level 15.
         #[prost(uint64, tag = "11")]
         StillCovered(u64),
+        /// The version was not changed in place after this date, in microseconds. Needs feature level 15.
+        #[prost(uint64, tag = "12")]
+        UnchangedSince(u64),
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -123,6 +123,9 @@ pub enum Condition {
         /// The date at which it last became current again, in microseconds since 1970, or 0 if it never did.
         last_return: u64,
     },
+    /// The version's tags, ACL, metadata and expiry have not changed after this date, in microseconds since 1970
+    /// (feature level 15).
+    UnchangedSince(u64),
 }
 
 /// A version or delete marker in a response.

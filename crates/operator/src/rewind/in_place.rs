@@ -2,50 +2,47 @@
 
 use client::{Client, Error, fetch_as_of, fetch_shown};
 use model::{
-    AuthoredEntry, Container, Description, DescriptionChanges, ErrorKind, Grant, Object,
-    ObjectName, Subject, Tags, Version, Which,
+    AuthoredEntry, Condition, Container, Description, DescriptionChanges, ErrorKind, Grant, Object,
+    ObjectName, Tags, Version, Which,
 };
 
 /// The change that gives a version its earlier tags, and removes the grants that were added since.
 pub(super) struct Reset {
     version: Version,
-    /// The tags and the ACL from which the change was computed.
-    expected: (Tags, Option<Vec<Grant>>),
+    /// The date of the version's last change in place, as listed.
+    last_edit: u64,
     tags: Option<Tags>,
     grants: Option<Option<Vec<Grant>>>,
 }
 
 impl Reset {
     /// `None` if nothing is to change.
-    pub(super) fn between(present: &Object, earlier: &Object) -> Option<Self> {
+    pub(super) fn between(present: &Object, earlier: &Object, last_edit: u64) -> Option<Self> {
         let has_other_tags = present.description.tags != earlier.description.tags;
         let tags = has_other_tags.then(|| earlier.description.tags.clone());
         let grants = narrowed(present.grants.as_deref(), earlier.grants.as_deref());
         let is_needed = tags.is_some() || grants.is_some();
-        let expected = (present.description.tags.clone(), present.grants.clone());
-        is_needed.then_some(Self { version: present.entry.version, expected, tags, grants })
+        is_needed.then_some(Self { version: present.entry.version, last_edit, tags, grants })
     }
 
-    /// Fails with [`Error::Precondition`] if the tags or the ACL have changed since they were read.
+    /// Fails with [`Error::Precondition`] if the version has changed since it was listed.
     pub(super) async fn apply(
         &self,
         client: &Client,
         container: &Container,
         name: &ObjectName,
     ) -> Result<(), Error> {
-        let show = client.show_object(&container.account, &container.name, name);
-        let present = show.version(self.version).await?;
-        if (present.description.tags, present.grants) != self.expected {
-            let text = "the tags or the ACL changed during the rewind";
-            return Err(model::Error::new(ErrorKind::Precondition, Subject::Object, text).into());
-        }
         let changes = DescriptionChanges { tags: self.tags.clone(), ..Default::default() };
         let mut reset =
             client.set_object_metadata(&container.account, &container.name, name, changes);
         if let Some(grants) = &self.grants {
             reset = reset.grants(grants.clone());
         }
-        reset.version(self.version).await.map(drop)
+        reset
+            .version(self.version)
+            .condition(Condition::UnchangedSince(self.last_edit))
+            .await
+            .map(drop)
     }
 }
 
@@ -103,7 +100,7 @@ impl EditReview {
         let is_recorded =
             container.lock.is_none() && entry.current_until.is_none() && !may_be_shared_upload;
         let is_complete = is_recorded && has_same_data && is_undone_by_reset(&present, &earlier);
-        Ok(Some(Self { reset: Reset::between(&present, &earlier), is_complete }))
+        Ok(Some(Self { reset: Reset::between(&present, &earlier, edited), is_complete }))
     }
 }
 

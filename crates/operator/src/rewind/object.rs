@@ -84,7 +84,7 @@ impl ObjectRewind<'_> {
             };
             let present =
                 self.client.show_object(account, container, name).version(version).await?;
-            let Some(reset) = Reset::between(&present, &wanted) else { continue };
+            let Some(reset) = Reset::between(&present, &wanted, date) else { continue };
             let is_newer = date > self.began;
             if matches!(outcome, Outcome::Unchanged) {
                 outcome = if is_newer { Outcome::Skipped } else { Outcome::Restored { bytes: 0 } };
@@ -362,7 +362,8 @@ impl ObjectRewind<'_> {
         let (Container { account, name: container, .. }, entry) = (self.container, &earlier.entry);
         let link = self.client.link_object(account, container, &entry.name).version(entry.version);
         let link = link.to(account, container, &entry.name).protection(protection(&earlier));
-        let mut link = link.delete_at(entry.delete_at).autocreate(false).keep_versions();
+        let mut link =
+            link.delete_at(entry.delete_at).autocreate(false).keep_versions().may_lock_manifest();
         if let Some(description) = description {
             link = link.description(description);
         }

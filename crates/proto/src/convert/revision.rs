@@ -119,6 +119,7 @@ impl TryFrom<v1::Condition> for Condition {
             Kind::Covered(_) => Self::Covered,
             Kind::Latest(precondition) => Self::Latest(precondition.into()),
             Kind::StillCovered(last_return) => Self::StillCovered { last_return },
+            Kind::UnchangedSince(date) => Self::UnchangedSince(date),
         })
     }
 }
@@ -137,6 +138,7 @@ impl From<Condition> for v1::Condition {
             Condition::Covered => Kind::Covered(Flag {}),
             Condition::Latest(precondition) => Kind::Latest(precondition.into()),
             Condition::StillCovered { last_return } => Kind::StillCovered(last_return),
+            Condition::UnchangedSince(date) => Kind::UnchangedSince(date),
         };
         Self { kind: Some(kind) }
     }

@@ -122,6 +122,7 @@ fn conditions_and_checksums_round_trip() {
         EndsAt(4),
         Covered,
         StillCovered { last_return: 5 },
+        UnchangedSince(6),
         Latest(Precondition::Absent),
     ];
     assert_eq!(conditions_from(conditions_to(conditions.clone())), Ok(conditions));

@@ -39,6 +39,8 @@ impl Command {
 }
 
 fn conditions(conditions: &[Condition]) -> u32 {
-    let is_new = |condition: &Condition| matches!(condition, Condition::StillCovered { .. });
+    let is_new = |condition: &Condition| {
+        matches!(condition, Condition::StillCovered { .. } | Condition::UnchangedSince(_))
+    };
     if conditions.iter().any(is_new) { level::TIMELINES } else { 0 }
 }

@@ -164,6 +164,22 @@ fn a_version_that_was_current_meanwhile_is_not_still_covered() {
 }
 
 #[test]
+fn a_change_in_place_loses_against_one_that_came_between() {
+    let mut partition = TestPartition::at_highest_level(Versioning::Unlimited);
+    partition.store(S3, 1);
+    let tag = |value: &str, listed| {
+        let mut command = update_metadata(S3, Which::Current);
+        command.changes.tags = Some([("key".to_owned(), value.to_owned())].into());
+        DescribeObject { conditions: vec![UnchangedSince(listed)], ..command }
+    };
+    let listed = partition.time;
+    partition.time += 1_000;
+    partition.apply_ok(tag("a", listed));
+    assert_eq!(partition.expect_error_kind(tag("b", listed)), ErrorKind::Precondition);
+    assert_eq!(partition.dry_run_error(tag("b", partition.time)), None);
+}
+
+#[test]
 fn a_version_is_made_current_and_deleted_in_either_order() {
     for (rules, left) in [(S3, "[3] 2"), (Swift, "3 2")] {
         let mut partition = TestPartition::at_highest_level(Versioning::Unlimited);

@@ -146,6 +146,8 @@ fn check_all(
             Condition::StillCovered { last_return } => {
                 addressed.is_covered && addressed.last_return() == Some(*last_return)
             }
+            Condition::UnchangedSince(date) => version
+                .is_some_and(|record| record.timeline.edited.is_none_or(|edited| edited <= *date)),
             // This condition is on the current version, and has its own rejection.
             Condition::Latest(precondition) => {
                 check_latest(cx, revisions, precondition)?;

@@ -236,7 +236,7 @@ impl Object {
                     !is_current(revision.version)
                         && (may_be_newest || self.newest() != Some(revision.version))
                 }
-                (Condition::StillCovered { .. }, _) => {
+                (Condition::StillCovered { .. } | Condition::UnchangedSince(_), _) => {
                     unreachable!("no history has this condition")
                 }
                 (_, Some(revision)) if revision.marker => false,
