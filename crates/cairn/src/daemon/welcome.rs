@@ -197,7 +197,7 @@ impl ReadyReport {
             "\nS3, with {source}:\n  \
              export AWS_ACCESS_KEY_ID={id}\n  \
              export AWS_SECRET_ACCESS_KEY={secret}\n  \
-             aws --endpoint-url {url} --region {region} s3 ls\n  \
+             aws --endpoint-url {url} --region {region} s3 mb s3://films\n  \
              rclone lsd :s3: --s3-provider Other --s3-env-auth --s3-endpoint {url}\n  \
              python3 -c 'import boto3; \
              print(boto3.client(\"s3\", endpoint_url=\"{url}\").list_buckets())'\n"
