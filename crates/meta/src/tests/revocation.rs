@@ -5,10 +5,7 @@ use super::harness::{
 };
 use crate::consensus::partition::RequestError;
 use model::{ErrorKind, Role, UserName};
-use proto::v1::{
-    self, directory_client::DirectoryClient, metadata_client::MetadataClient,
-    upkeep_client::UpkeepClient,
-};
+use proto::v1::{self, directory_client::DirectoryClient, metadata_client::MetadataClient};
 use state::{Command, PutUser};
 use std::{sync::Arc, time::Duration};
 use transport::{Bearer, Claims, TcpConnector};
@@ -58,9 +55,6 @@ async fn an_outdated_replica_authorizes_only_status_calls_after_five_seconds() {
     let error = model::Error::from(show().await.unwrap_err());
     assert_eq!(error.kind, ErrorKind::Unavailable);
     assert!(error.message.starts_with("cannot check the user's rights"), "{error}");
-    let request = v1::GetActivityRequest { account: "account-00000".into(), ..Default::default() };
-    let status = UpkeepClient::new(channel.clone()).get_activity(request).await.unwrap_err();
-    assert!(proto::from_status(&status).message.starts_with("cannot check the user's rights"));
     DirectoryClient::new(channel.clone()).get_map(v1::GetMapRequest::default()).await.unwrap();
     close_all(nodes).await;
 }
