@@ -97,7 +97,8 @@ def test_status_leads_a_trial_store_to_real_disks(tmp_path, policy, count):
         store.start()
         store.cairn("cluster", "status", "--wait", "60s")
         wait_for_volumes(store, count)
-        assert next_step(store) == ""
+        # The start has another port, and the first probes may still have gone to the old one.
+        wait_until("status has no next step", lambda: next_step(store) == "")
         assert_readable(store, bucket, bodies)
 
 
