@@ -135,7 +135,6 @@ fn variables_hold_at_every_start_and_revoke_what_they_replace() {
         ])
         .ok();
     assert!(!console_accepts(&mut server, "EXTRA", "extra-secret"));
-    assert!(server.log().contains("applied a declaration"));
     server.stop();
 
     let (mut server, _) = start(&scene, &first);
@@ -325,4 +324,21 @@ fn only_operators_compare_and_replace_secret_keys() {
         scene.run(keys.set_secret_key(&user, &id, &secret)),
         Err(client::Error::Denied(_))
     ));
+}
+
+#[test]
+fn a_first_start_logs_only_audit_lines_and_a_later_one_each_change() {
+    let scene = Scene::new();
+    let variables =
+        |buckets| [(ACCESS_KEY, "app"), (SECRET_KEY, "change-me-now"), (BUCKETS, buckets)];
+    let (mut server, _) = start(&scene, &variables("films"));
+    let log = server.log();
+    let lines = Vec::from_iter(log.lines().filter(|line| line.contains(" INFO ")));
+    assert!(lines.len() <= 4, "{log}");
+    assert!(lines.iter().all(|line| line.contains(" audit: ")), "{log}");
+    server.stop();
+
+    let (server, _) = start(&scene, &variables("films,songs"));
+    let log = server.log_since_start();
+    assert!(log.contains("applied a declaration: + bucket default/songs"), "{log}");
 }

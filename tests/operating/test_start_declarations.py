@@ -2,6 +2,7 @@
 
 import json
 import pathlib
+import subprocess
 import tarfile
 from datetime import timedelta
 
@@ -10,7 +11,8 @@ import pytest
 from support.build import TREE
 from support.clocks import wrong_clock
 from support.store import Store, User, raises_s3_error
-from support.waiting import eventually
+from support.temporary import FREE_PORTS
+from support.waiting import eventually, eventually_true
 
 SECRET = "first-secret"
 READ = {"Effect": "Allow", "Action": "s3:GetObject", "Resource": "*"}
@@ -244,6 +246,30 @@ def test_a_conflict_keeps_nothing_alive_that_is_revoked():
         assert not store.unapplied()
         assert store.keys()["DISABLED"]["enabled"]
         assert store.cairn("apply", pathlib.Path(store.directory, "store.toml")) == b"no changes\n"
+
+
+def banner(store):
+    """Stops the server, and returns what another start prints without `--json`."""
+    assert store.stop() == 0
+    output = pathlib.Path(store.directory, "banner")
+    with output.open("wb") as file, subprocess.Popen([store.binary, *store.command], stdout=file, cwd=store.directory,
+                                                     env=FREE_PORTS | store.environment) as server:
+        try:
+            eventually_true(lambda: "list_buckets" in output.read_text(), 60)
+        finally:
+            server.terminate()
+    return output.read_text()
+
+
+@pytest.mark.parametrize("revocation", ["key delete app", "key set app --disable",
+                                        "user set default:s3-admin --suspend"])
+def test_the_banner_offers_no_revoked_key(revocation):
+    with Declaring("", CAIRN_S3_ACCESS_KEY="app", CAIRN_S3_SECRET_KEY=SECRET) as store:
+        assert "AWS_ACCESS_KEY_ID=app" in banner(store)
+        store.start()
+        store.cairn(*revocation.split())
+        text = banner(store)
+        assert "AWS_ACCESS_KEY_ID=app" not in text and "CAIRN_S3_ACCESS_KEY" not in text
 
 
 def upgraded(text, **variables):

@@ -103,9 +103,18 @@ impl Declared {
         })
     }
 
-    /// The access key ID in the variables.
-    pub fn access_key(&self) -> Option<&str> {
-        Some(self.key_pair.users.first()?.keys.first()?.id.as_str())
+    /// The access key ID in the variables, if the store confirms that the pair works. An admin may have revoked it.
+    pub async fn working_access_key(&self, client: &Client) -> Option<String> {
+        let user = self.key_pair.users.first()?;
+        let declared = user.keys.first()?;
+        let client = client.until(Instant::now() + REPORT_TIMEOUT);
+        let keys = client.access_keys().list(Some(&user.name)).await.ok()?;
+        let stored = keys.iter().find(|key| key.id == declared.id)?;
+        let is_enabled = stored.denial(now_micros(&client) / 1_000_000).is_none();
+        let secret = declared.secret.as_ref()?;
+        let has_secret = client.access_keys().has_secret_key(&declared.id, secret).await.ok()?;
+        let is_suspended = client.users().show(&user.name).await.ok()?.suspension.is_some();
+        (is_enabled && has_secret && !is_suspended).then(|| declared.id.to_string())
     }
 
     /// The key pair in the variables, for `console_key_is_operator`.
@@ -214,7 +223,7 @@ impl Declared {
         let reachable = Box::pin(run.reachable(&declared)).await;
         // Any other failure shows again in the next step.
         let (all, applied) = match reachable.ok().flatten().filter(|_| !is_new_store) {
-            None => (declared.clone(), Box::pin(run.apply(&declared)).await),
+            None => (declared.clone(), Box::pin(run.apply(&declared, is_new_store)).await),
             Some(reachable) => {
                 let obstacle = anyhow::Error::new(reachable.obstacle);
                 let Some(part) = reachable.declarations else {
@@ -230,7 +239,7 @@ impl Declared {
                 Box::pin(run.restrict(&all)).await;
                 let key_pair = all.key_pair();
                 if !key_pair.is_empty()
-                    && let Err(error) = Box::pin(run.apply(&key_pair)).await
+                    && let Err(error) = Box::pin(run.apply(&key_pair, is_new_store)).await
                 {
                     tracing::warn!(error = chain(&error), "cannot apply the key of the variables");
                 }

@@ -120,7 +120,7 @@ pub async fn run(
         audit.start_uploads(&client);
         started.get_or_init(|| ());
         let mut ready = ReadyReport::new("gateway", admin_address, PathBuf::new());
-        ready.declared_key = declared.access_key().map(str::to_owned);
+        ready.declared_key = Box::pin(declared.working_access_key(&client)).await;
         ready.endpoints = endpoints;
         ready.print(output).context("cannot write to standard output")
     };

@@ -312,7 +312,7 @@ pub async fn run(
             *gateway_handle.lock() = Some(gateway_tasks.start(&gateway, &stop));
         }
         let mut ready = ReadyReport::new("server", address.clone(), data.path().to_path_buf());
-        ready.declared_key = declared.access_key().map(str::to_owned);
+        ready.declared_key = Box::pin(declared.working_access_key(&client)).await;
         ready.key_variables = declared.key_variables;
         ready.has_s3_key = endpoints.s3.is_some()
             && !has_peers

@@ -27,7 +27,7 @@ pub struct ReadyReport {
     /// Whether the credentials have an access key that works.
     #[serde(skip)]
     pub has_s3_key: bool,
-    /// The access key ID in the variables.
+    /// The access key ID in the variables, if that key works.
     #[serde(skip)]
     pub declared_key: Option<String>,
     #[serde(skip)]

@@ -229,7 +229,9 @@ impl Node {
             .map(|partition| initialize_partition(partition, &nodes))
             .collect();
         try_join_all(partitions).await?;
-        tracing::info!(members = members.len(), "bootstrapped the cluster's partitions");
+        if members.len() > 1 {
+            tracing::info!(members = members.len(), "bootstrapped the cluster's partitions");
+        }
         if members.len().is_multiple_of(2) || members.len() > model::MAX_VOTERS {
             tracing::warn!(
                 "use 1, 3 or 5 metadata nodes: an even number adds no fault tolerance (4 nodes \

@@ -77,7 +77,9 @@ impl StartRun {
     }
 
     /// Applies all declarations that undo no safeguard, and returns the result. Stops at the first failure.
-    pub async fn apply(&self, declarations: &Declarations) -> Result<Review> {
+    ///
+    /// The log names each change of an existing store. A new store gets what is declared, or does not start.
+    pub async fn apply(&self, declarations: &Declarations, is_new_store: bool) -> Result<Review> {
         let review = self.review(declarations).await?;
         let guarded = &review.guarded.declarations;
         let steps = planner::plan(guarded, &review.state, &self.options)?;
@@ -85,7 +87,9 @@ impl StartRun {
             return Ok(review);
         }
         let mut report = |step: &Step| {
-            log(step);
+            if !is_new_store {
+                log(step);
+            }
             Ok(())
         };
         converge(&self.client, guarded, &self.options, steps, &mut report).await?;
