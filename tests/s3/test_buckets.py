@@ -5,6 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from support.console import ConsoleSession
 from support.data import unique
 from support.store import raises_s3_error
 
@@ -173,6 +174,16 @@ def test_private_buckets_have_the_defaults_of_aws(strict):
         user.s3.put_object(Bucket=bucket, Key="k", ACL="public-read")
     with raises_s3_error(400, "InvalidBucketAclWithBlockPublicAccessError"):
         user.bucket(ACL="public-read", ObjectOwnership="ObjectWriter")
+
+
+def test_the_console_creates_private_buckets_too(strict):
+    bucket = unique("console")
+    browser = ConsoleSession(strict.store, strict.name, bucket, strict.password)
+    browser.params["account"] = strict.account
+    assert browser.post("files").status_code == 303
+    assert all(strict.s3.get_public_access_block(Bucket=bucket)["PublicAccessBlockConfiguration"].values())
+    with raises_s3_error(400, "AccessControlListNotSupported"):
+        strict.s3.put_object(Bucket=bucket, Key="k", ACL="public-read")
 
 
 def test_a_repeated_creation_completes_the_defaults_of_an_unused_bucket(strict):
