@@ -134,7 +134,9 @@ fn chunk_server_limits_the_account(scene: &Scene, gateway: &TestGateway) {
         let (account, container, object) = names("slow", &number.to_string());
         let first_piece = stream::iter([Ok::<_, std::io::Error>(bytes.clone())]);
         let source = Source::stream(first_piece.chain(stream::pending()));
-        client.put_object(&account, &container, &object, source).into_future()
+        // A rejected upload starts again until its deadline is near.
+        let deadline = Instant::now() + Duration::from_secs(8);
+        client.put_object(&account, &container, &object, source).deadline(deadline).into_future()
     };
     scene.run(async {
         // The account's share is enough for 64 chunks, and each upload writes six.

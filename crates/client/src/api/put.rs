@@ -17,7 +17,7 @@ use crate::{
     write::{
         commit::CommitOptions,
         encrypt::KeySource,
-        finalize::{AtEndCallback, Ending, Uploaded},
+        finalize::{AtEndCallback, CommitGate, Ending, Uploaded},
         source::Source,
     },
 };
@@ -80,10 +80,13 @@ impl Stored {
 ///
 /// Dropping the future before the commit leaves nothing behind. If it is dropped during the commit, the object may or
 /// may not be stored.
+///
+/// While the servers are too busy for a new upload, it waits and starts again, for at most three minutes.
 #[must_use = "nothing happens until it is awaited"]
 pub struct PutObject {
     source: Source,
     at_end: Option<AtEndCallback>,
+    gate: Option<CommitGate>,
     upload: PutSettings,
 }
 
@@ -132,7 +135,7 @@ impl PutObject {
             as_chunks: false,
             timings: None,
         };
-        Self { source, at_end: None, upload }
+        Self { source, at_end: None, gate: None, upload }
     }
 
     /// Sets all of the object's metadata. [`Self::mime_type`] overrides its media type, and [`Self::property`] adds to
@@ -184,6 +187,17 @@ impl PutObject {
         at_end: impl FnOnce(&Uploaded) -> Result<Ending, Error> + Send + 'static,
     ) -> Self {
         self.at_end = Some(Box::new(at_end));
+        self
+    }
+
+    /// Awaits `gate` once the data is written and verified, and commits only if it succeeds. The upload holds no
+    /// connection meanwhile, so a caller can prepare many objects before it stores the first.
+    #[doc(hidden)]
+    pub fn before_commit(
+        mut self,
+        gate: impl Future<Output = Result<(), Error>> + Send + 'static,
+    ) -> Self {
+        self.gate = Some(Box::pin(gate));
         self
     }
 
@@ -289,6 +303,6 @@ impl PutObject {
     }
 
     fn run(self) -> impl Future<Output = Result<Stored, Error>> {
-        self.upload.run(self.source, self.at_end)
+        self.upload.run(self.source, self.at_end, self.gate)
     }
 }

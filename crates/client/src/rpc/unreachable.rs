@@ -1,15 +1,33 @@
-//! Advice for an application that reaches a metadata node, but not the chunk servers.
+//! What an application does and advises when it reaches a metadata node, but cannot use the chunk servers.
 
 use crate::{Error, error::network_advice, rpc::chunk_servers::ChunkClient};
 
 /// Begins the message of [`transport::PoolError`].
 const NO_RESPONSE: &str = "no response from ";
 
+/// Ends the message of `EMFILE`.
+const TOO_MANY_OPEN_FILES: &str = "(os error 24)";
+
+const OPEN_FILES_ADVICE: &str = "; this process has too many open files, and each transfer needs one for \
+     every chunk: run fewer transfers at a time, or raise `ulimit -n`";
+
 impl ChunkClient {
-    /// The advice for a transfer that failed at a server which the cluster considers up, if the network may be at fault.
+    /// Whether an upload that busy servers turn away starts again. A gateway tells its own client to slow down instead.
+    pub(crate) fn waits_for_busy_servers(&self) -> bool {
+        !self.is_daemon()
+    }
+
+    /// The advice for a transfer that failed at a server which the cluster considers up, if this process or the network
+    /// may be at fault.
     pub(crate) fn advice_if_unreachable(&self, address: &str, reason: &str) -> Option<String> {
+        if self.is_daemon() {
+            return None;
+        }
+        if reason.contains(TOO_MANY_OPEN_FILES) {
+            return Some(OPEN_FILES_ADVICE.to_owned());
+        }
         let is_silent = reason.contains(NO_RESPONSE) || self.links.seems_unreachable(address);
-        (is_silent && !self.is_daemon()).then(|| network_advice(address))
+        is_silent.then(|| network_advice(address))
     }
 
     /// Adds that advice to the error of a write.

@@ -7,11 +7,14 @@ use crate::{
         metachunk::{Relocation, WriteContext},
         orphans::OrphanGuard,
         prepare::{MetadataPlacer, PreparedBlob},
+        restart::{Backoff, RewindableSource},
         source::Source,
-        writer::{DataWriter, MetachunkPlacer, SOURCE_STALL_TIMEOUT, WriteSpec, WrittenData},
+        writer::{
+            DataWriter, MetachunkPlacer, SOURCE_STALL_TIMEOUT, WriteSpec, WrittenData, window_bytes,
+        },
     },
 };
-use model::{Administrative, BlobId, ObjectName};
+use model::{Administrative, BlobId, ErrorCondition, ObjectName};
 use std::sync::Arc;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -30,8 +33,38 @@ pub(crate) struct BlobWrite<'a> {
 }
 
 impl BlobWrite<'_> {
-    /// Writes the whole source. After an error, none of the chunks is usable.
+    /// Writes the whole source, and starts again while the servers are too busy for a new upload. After an error, none
+    /// of the chunks is usable.
     pub(crate) async fn run(self, source: Source, md5: bool) -> Result<WrittenData, Error> {
+        if !self.client.chunk_servers.waits_for_busy_servers() {
+            return self.relocating_writer(source.size, md5)?.write(source).await;
+        }
+        Box::pin(self.run_with_restarts(source, md5)).await
+    }
+
+    async fn run_with_restarts(&self, source: Source, md5: bool) -> Result<WrittenData, Error> {
+        let (metadata, size) = (&self.handle.metadata, source.size);
+        let source = RewindableSource::new(source, window_bytes(self.prepared.policy.method));
+        let mut backoff = Backoff::new(metadata);
+        let mut writer = self.relocating_writer(size, md5)?;
+        loop {
+            let error = match writer.write(source.attempt()).await {
+                Err(error) if error.condition() == Some(ErrorCondition::Overloaded) => error,
+                outcome => return outcome,
+            };
+            if !source.rewind() {
+                return Err(error);
+            }
+            let Some(pause) = backoff.next_pause(metadata) else { return Err(error) };
+            self.orphans.discard(self.prepared.blob);
+            tokio::time::sleep(pause).await;
+            writer = self.relocating_writer(size, md5)?;
+            writer.forget_placements();
+        }
+    }
+
+    /// Creates a writer that moves to other volumes when one fails.
+    fn relocating_writer(&self, length: Option<u64>, md5: bool) -> Result<DataWriter, Error> {
         let prepared = self.prepared;
         let placer = MetadataPlacer {
             // Pin the policy: a size that has become known must not select another one in the middle of the object.
@@ -53,9 +86,7 @@ impl BlobWrite<'_> {
         };
         let relocation =
             Relocation { readable_from: prepared.policy.method.data(), volumes: Box::new(volumes) };
-        self.writer(Arc::new(placer), source.size, md5, quorum, Some(relocation))?
-            .write(source)
-            .await
+        self.writer(Arc::new(placer), length, md5, quorum, Some(relocation))
     }
 
     /// Creates a writer that calls `placer` once the prepared placements are used up.

@@ -5,6 +5,7 @@ use crate::{
     Error,
     write::{encrypt::Plaintext, writer::WrittenData},
 };
+use futures::future::BoxFuture;
 use model::{Checksum, Description, Hash, Properties};
 use multimd5::Md5;
 
@@ -41,6 +42,9 @@ pub struct Ending {
 }
 
 pub(crate) type AtEndCallback = Box<dyn FnOnce(&Uploaded) -> Result<Ending, Error> + Send>;
+
+/// What an upload awaits before its commit.
+pub(crate) type CommitGate = BoxFuture<'static, Result<(), Error>>;
 
 /// Runs the caller's `at_end` callback and applies its values.
 pub(crate) fn apply_at_end(

@@ -18,6 +18,7 @@ pub(crate) mod metachunk;
 pub(crate) mod orphans;
 pub(crate) mod plan;
 pub(crate) mod prepare;
+mod restart;
 pub(crate) mod source;
 pub(crate) mod source_file;
 pub(crate) mod writer;

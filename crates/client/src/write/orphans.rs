@@ -2,7 +2,7 @@
 
 use crate::rpc::chunk_servers::{ChunkClient, VolumeRef};
 use futures::{StreamExt, stream};
-use model::ChunkName;
+use model::{BlobId, ChunkName};
 use parking_lot::Mutex;
 use std::{sync::Arc, time::Duration};
 
@@ -47,6 +47,14 @@ impl OrphanGuard {
         self.mark_unreferenced(
             self.chunks.lock().iter().filter(|(_, name)| name == chunk).cloned(),
         );
+    }
+
+    /// Marks the chunks that were started for `blob` so far as unreferenced. Deleting one now would abort the upload.
+    pub(crate) fn discard(&self, blob: BlobId) {
+        let started = self.chunks.lock().clone();
+        let mut unreferenced = self.unreferenced.lock();
+        unreferenced.retain(|(_, name)| name.blob != blob);
+        unreferenced.extend(started.into_iter().filter(|(_, name)| name.blob == blob));
     }
 
     /// After a successful commit: schedules the unreferenced chunks for deletion on drop.

@@ -5,6 +5,7 @@ use std::{
     fs::{File, Metadata},
     io::{self, Read, Seek},
     os::unix::fs::{FileExt, MetadataExt},
+    sync::Arc,
 };
 use tokio::{
     io::{AsyncRead, AsyncReadExt},
@@ -15,8 +16,9 @@ use tokio::{
 const READ_BYTES: usize = 1 << 20;
 
 /// Verifies that the bytes read from a file are a consistent snapshot of it.
+#[derive(Clone)]
 pub(crate) struct FileChangeCheck {
-    file: File,
+    file: Arc<File>,
     before: Metadata,
 }
 
@@ -36,7 +38,7 @@ impl FileChangeCheck {
         let mut reader = tokio::fs::File::from_std(file.try_clone()?);
         reader.set_max_buf_size(READ_BYTES);
         let reader = reader.take(before.len());
-        Ok((Self { file, before }, reader))
+        Ok((Self { file: Arc::new(file), before }, reader))
     }
 
     /// Fails unless the uploaded bytes, whose hash is `uploaded_hash`, all existed at the same time. If the file's

@@ -17,8 +17,8 @@ use crate::{
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use model::{
-    AccountName, BlobId, ContainerName, FooterMark, Hash, Label, Metachunk, ObjectName, Policy,
-    VolumeId,
+    AccountName, BlobId, ContainerName, FooterMark, Hash, Label, Metachunk, Method, ObjectName,
+    Policy, VolumeId,
 };
 use multimd5::Md5Stream;
 use std::{
@@ -53,6 +53,16 @@ const AVOID_DURATION: Duration = Duration::from_secs(10);
 
 /// Maximum number of metachunks placed by one call.
 pub(crate) const MAX_PLACEMENTS: u32 = 16;
+
+/// The number of stripes that an upload keeps in memory.
+fn window_stripes(method: Method) -> u32 {
+    STRIPES_IN_FLIGHT.max((BYTES_IN_FLIGHT / StripeGeometry::new(method).stripe_bytes()) as u32)
+}
+
+/// The most that an upload reads of its source before all servers have accepted it.
+pub(crate) fn window_bytes(method: Method) -> u64 {
+    u64::from(window_stripes(method)) * StripeGeometry::new(method).stripe_bytes()
+}
 
 /// Chooses the volumes for metachunks.
 pub(crate) trait MetachunkPlacer: Send + Sync {
@@ -153,8 +163,7 @@ impl DataWriter {
         memory: TransferMemory,
         placements: Vec<MetachunkPlacement>,
     ) -> Result<Self, Error> {
-        let stripe_bytes = StripeGeometry::new(spec.policy.method).stripe_bytes();
-        let window = STRIPES_IN_FLIGHT.max((BYTES_IN_FLIGHT / stripe_bytes) as u32);
+        let window = window_stripes(spec.policy.method);
         let encoder = StripeEncoder::new(spec.policy.method)?;
         let done = WrittenData {
             metachunks: Vec::new(),
@@ -182,6 +191,11 @@ impl DataWriter {
             began: None,
             written: done,
         })
+    }
+
+    /// Discards the prepared placements, because an earlier attempt has used their write IDs.
+    pub(crate) fn forget_placements(&mut self) {
+        self.placements.clear();
     }
 
     /// Writes the whole source. After an error, none of the chunks is usable.
@@ -224,6 +238,10 @@ impl DataWriter {
         loop {
             let bytes = buffer_bytes(self.spec.policy.method);
             let buffer = self.memory.buffer(&self.window, bytes).await;
+            // A failure frees the window. Reading on would keep the upload from starting again.
+            if self.context.failed.is_cancelled() {
+                return Err(self.context.take_error());
+            }
             let mut input = StripeBuffer::new(buffer, self.spec.policy.method);
             let more = self.fill(source, &mut input, &mut active).await?;
             if let Some(quota) = &mut self.spec.quota {

@@ -9,7 +9,7 @@ use crate::{
         blob::BlobWrite,
         commit::{CommitOutcome, PendingCommit, WriteOutcome},
         encrypt::{PlaintextSlot, default_key, encrypt, needs_encryption},
-        finalize::{AtEndCallback, ExpectedHash, Uploaded, apply_at_end, md5_of},
+        finalize::{AtEndCallback, CommitGate, ExpectedHash, Uploaded, apply_at_end, md5_of},
         inline::SmallWrite,
         orphans::OrphanGuard,
         prepare::{MetadataPlacer, PreparedBlob},
@@ -35,6 +35,7 @@ struct UploadFinalizer {
     description: Description,
     expected: Option<ExpectedHash>,
     at_end: Option<AtEndCallback>,
+    gate: Option<CommitGate>,
     /// Set if the library encrypts the source.
     plaintext: Option<PlaintextSlot>,
     timer: StageTimer,
@@ -45,6 +46,7 @@ impl PutSettings {
         mut self,
         mut source: Source,
         at_end: Option<AtEndCallback>,
+        gate: Option<CommitGate>,
     ) -> Result<Stored, Error> {
         self.check(at_end.is_some())?;
         let description = self.options.build_description(std::mem::take(&mut self.properties));
@@ -53,7 +55,7 @@ impl PutSettings {
         self.md5 |= matches!(expected, Some(ExpectedHash::Md5(_)));
         let timer = StageTimer::start(self.timings.clone());
         let mut finalizer =
-            UploadFinalizer { description, expected, at_end, plaintext: None, timer };
+            UploadFinalizer { description, expected, at_end, gate, plaintext: None, timer };
         self.handle.metadata.map().await?;
         if let Some(key_source) = &self.key_source {
             let generate = || key_source.generate(&self.handle, &self.object);
@@ -190,6 +192,7 @@ impl PutSettings {
         let md5 = self.md5.then(|| md5_of(&bytes));
         let written = WrittenData { metachunks: Vec::new(), size, hash, md5, failures: Vec::new() };
         let mut uploaded = finalizer.verify(&written)?;
+        finalizer.pass_gate().await?;
         let (mut bytes, mut description) = (bytes, std::mem::take(&mut finalizer.description));
         // The second round, if there is one, is encrypted.
         loop {
@@ -227,6 +230,7 @@ impl PutSettings {
             let written =
                 handle.within_deadline("writing", blob_write.run(source, self.md5)).await?;
             let uploaded = finalizer.verify(&written)?;
+            finalizer.pass_gate().await?;
             let commit = PendingCommit {
                 blobs: &[prepared.blob],
                 policy: Some(&policy),
@@ -308,5 +312,12 @@ impl UploadFinalizer {
             apply_at_end(at_end, &mut uploaded, &mut self.description)?;
         }
         Ok(uploaded)
+    }
+
+    async fn pass_gate(&mut self) -> Result<(), Error> {
+        match self.gate.take() {
+            Some(gate) => gate.await,
+            None => Ok(()),
+        }
     }
 }

@@ -198,8 +198,9 @@ impl WritePlanDriver {
     }
 
     fn fail(&self, error: Error) {
-        self.queues.iter().for_each(BodyQueue::close);
+        // In this order, the writer learns of the failure before it gets the queues' buffers back.
         self.context.fail(error.traced(self.context.servers.trace.as_ref()));
+        self.queues.iter().for_each(BodyQueue::close);
     }
 
     /// Probes the servers of a write that has a failure or takes long, and informs the plan.
@@ -377,7 +378,7 @@ impl WritePlanDriver {
     }
 
     /// A waiting position keeps the memory of the others. So a new upload does not wait: many of them would each hold a
-    /// part of what the others need.
+    /// part of what the others need. It lets go of all, and starts again.
     fn may_wait_for_memory(&self) -> bool {
         self.number > 0 && self.opened_at.elapsed() < MEMORY_TIMEOUT
     }
