@@ -29,8 +29,10 @@ print(time.process_time() - start)
 
 # Each command is the baseline for the Python statements listed with it.
 ROWS = {
-    "object put box a in": ['box.put("a", Path("in"), md5=True)', 'box.put("a", open("in", "rb"), md5=True)'],
-    "object put box a in --no-md5": ['box.put("a", Path("in"))', 'box.put("a", open("in", "rb"))'],
+    "object put box a in": ['box.put("a", Path("in"))', 'box.put("a", open("in", "rb"))'],
+    "object put box a in --no-md5": [
+        'box.put("a", Path("in"), md5=False)', 'box.put("a", open("in", "rb"), md5=False)',
+    ],
     "object get box a out": ['box.download("a", "out")', 'box.read("a")', 'for _ in box.stream("a")[1]: pass'],
 }
 

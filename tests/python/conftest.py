@@ -57,6 +57,18 @@ def login(credentials):
 
 
 @pytest.fixture
+def make_key(server, login, box):
+    """Creates a key, by default for `box`, and returns the arguments that log in with it."""
+
+    def make(*options):
+        options = options or ("--bucket", "box")
+        key = server.json("key", "create", "-a", box.account, *options)
+        return {"address": login["address"], "access_key_id": key["access_key"], "secret_access_key": key["secret_key"]}
+
+    return make
+
+
+@pytest.fixture
 def options(credentials, box):
     """fsspec's storage options for the account of `box`."""
     return {"credentials": credentials, "account": box.account}

@@ -12,18 +12,6 @@ import pytest
 from support.waiting import eventually_true
 
 
-@pytest.fixture
-def make_key(server, login, box):
-    """Creates a key, by default for `box`, and returns the arguments that log in with it."""
-
-    def make(*options):
-        options = options or ("--bucket", "box")
-        key = server.json("key", "create", "-a", box.account, *options)
-        return {"address": login["address"], "access_key_id": key["access_key"], "secret_access_key": key["secret_key"]}
-
-    return make
-
-
 @pytest.mark.parametrize("size", [5, 1 << 20])
 def test_a_key_stores_and_reads_in_its_own_account(make_key, box, size):
     key, data = make_key(), os.urandom(size)
@@ -83,10 +71,10 @@ def test_the_options_of_s3fs_are_refused_with_the_right_ones():
 def test_a_key_creates_a_bucket_only_when_asked(server, make_key, box, tmp_path):
     server.cairn("user", "create", f"{box.account}:admin", "--role", "admin", "--out", tmp_path / "admin.toml")
     client = cairn.Client(**make_key("--user", "admin"))
-    misspelt = client.container("bxo")
+    misspelt = client.container("boxx")
     box.put("a", b"1")
     for call in lambda: misspelt.put("a", b"1"), lambda: client.container("box").link("a", "b", to=misspelt):
-        with pytest.raises(cairn.NoSuchContainer, match="`cairn bucket create bxo"):
+        with pytest.raises(cairn.NoSuchContainer, match="`cairn bucket create boxx"):
             call()
     misspelt.put("a", b"1", autocreate=True)
 
@@ -126,7 +114,8 @@ def test_the_secret_is_neither_shown_nor_pickled(make_key):
     box = client.container("box")
     shown = repr(client), repr(box), repr(vars(client)), repr(fs), fs._fs_token, fs.to_json(include_password=False)
     assert key["secret_access_key"] not in "".join(shown) and key["access_key_id"] in repr(client)
-    for holder in client, box, fs:
+    assert key["secret_access_key"].encode() not in pickle.dumps(fs)
+    for holder in client, box:
         with pytest.raises(TypeError, match="secret_access_key= cannot be pickled"):
             pickle.dumps(holder)
     assert fs is not fsspec.filesystem("cairn", **key | {"secret_access_key": "another-secret"})

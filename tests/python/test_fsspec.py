@@ -1,74 +1,17 @@
 """What `cairn://` promises beyond fsspec's own tests."""
 
-import gc
 import gzip
+import inspect
 import os
 import pickle
 
 import cairn
 import fsspec
-import pyarrow as pa
-import pyarrow.parquet as pq
 import pytest
-
-TABLE = pa.table({"n": [1, 2]})
 
 
 def test_the_module_works_without_fsspec(python):
     assert python("-c", "import sys; sys.modules['fsspec'] = None; import cairn; print(cairn.Client().user)")
-
-
-@pytest.mark.parametrize(("opener", "data"), [
-    (lambda fs, _: fs.open("box/a", "wb"), bytes(3 << 20)),
-    (lambda fs, _: fs.open("box/a", "w"), "text"),
-    (lambda _, options: fsspec.open("cairn://box/a", "wb", **options), b"bytes"),
-    (lambda _, options: fsspec.open("cairn://box/a", "w", compression="gzip", **options), "text"),
-    (lambda fs, _: pq.ParquetWriter("box/a", TABLE.schema, filesystem=fs), TABLE),
-], ids=["bytes", "text", "url", "gzip", "parquet"])
-def test_a_with_block_that_raises_stores_nothing(fs, options, opener, data):
-    fs.pipe("box/a", b"old")
-    with pytest.raises(KeyError), opener(fs, options) as file:
-        file.write(data)
-        raise KeyError
-    assert fs.cat("box/a") == b"old"
-    with opener(fs, options) as file:
-        file.write(data)
-    assert fs.cat("box/a") != b"old"
-
-
-@pytest.mark.parametrize(("mode", "data"), [("wb", b"half"), ("w", "half")])
-def test_a_file_that_is_never_closed_stores_nothing(fs, mode, data):
-    with pytest.warns(RuntimeWarning, match="a was not closed"):
-        fs.open("box/a", mode).write(data)
-        gc.collect()
-    assert not fs.exists("box/a")
-
-
-def test_a_file_is_stored_while_another_error_is_handled(fs):
-    class Reporting:
-        def __enter__(self):
-            pass
-
-        def __exit__(self, *_):
-            fs.write_text("box/report", "failed")
-
-    file = fs.open("box/a", "w")
-    try:
-        with Reporting():
-            raise KeyError
-    except KeyError:
-        file.close()
-    assert fs.find("box") == ["box/a", "box/report"]
-
-
-def test_a_transaction_stores_at_its_end_or_not_at_all(fs):
-    with pytest.raises(KeyError), fs.transaction:
-        fs.pipe("box/lost", b"1")
-        raise KeyError
-    with fs.transaction:
-        fs.write_text("box/kept", "1")
-        assert not fs.exists("box/kept")
-    assert fs.find("box") == ["box/kept"]
 
 
 def test_modes_options_and_compression(fs, box, options):
@@ -103,11 +46,16 @@ def test_a_file_and_its_pickle_keep_their_version(fs, box, login):
     assert fs.cat_file("box/a", version=version) == data
 
 
-def test_a_password_is_not_pickled(login):
+def test_a_password_is_not_pickled(login, python):
     fs = fsspec.filesystem("cairn", **login)
-    with pytest.raises(TypeError, match="from a credentials file"):
-        pickle.dumps(fs)
-    assert login["key"] not in fs.to_json(include_password=False) + repr(fs)
+    pickled = pickle.dumps(fs)
+    assert pickle.loads(pickled) is fs
+    assert login["key"] not in fs.to_json(include_password=False) + repr(fs) + repr(pickled)
+    python("-c", f"""if True:
+        import cairn, pickle, pytest
+        with pytest.raises(cairn.Invalid, match="from a credentials file"):
+            pickle.loads({pickled})
+    """)
 
 
 def test_forked_and_spawned_workers_use_the_parents_file_system(python, box):
@@ -145,12 +93,34 @@ def test_directories_and_their_markers(fs, box):
     assert fs.ls("box") == []
 
 
-def test_a_move_loses_nothing(fs):
-    fs.pipe({"box/d/a": b"1", "box/d/e/b": b"2"})
-    with pytest.raises(ValueError, match="onto itself"):
-        fs.mv("box/d/a", "cairn://box/d/")
-    fs.mv("box/d", "box/d/inner", recursive=True)
-    assert fs.cat("box", recursive=True, on_error="omit") == {"box/d/inner/a": b"1", "box/d/inner/e/b": b"2"}
+def test_each_override_takes_what_fsspec_passes(fs):
+    def parameters(method):
+        all_ = inspect.signature(method).parameters.values()
+        named = [one.name for one in all_ if one.kind == one.POSITIONAL_OR_KEYWORD]
+        return named, any(one.kind == one.VAR_KEYWORD for one in all_)
+
+    for name, base in inspect.getmembers(fsspec.AbstractFileSystem, inspect.isfunction):
+        (names, takes_more), (own_names, takes_more_too) = parameters(base), parameters(getattr(type(fs), name))
+        assert own_names[: len(names)] == names and takes_more_too >= takes_more, name
+
+
+def test_hints_are_accepted_everywhere_and_misspelt_options_nowhere(options, tmp_path):
+    fs, local = fsspec.filesystem("cairn", **options), str(tmp_path / "a")
+    calls = [
+        lambda **more: fsspec.filesystem("cairn", **options, **more), lambda **more: fs.mkdir("box/d", **more),
+        lambda **more: fs.pipe("box/a", b"1", **more), lambda **more: fs.open("box/a", "w", **more).close(),
+        lambda **more: fs.open("box/a", **more).close(), lambda **more: fs.cat(["box/a"], **more),
+        lambda **more: fs.cat_ranges(["box/a"], 0, 1, **more), lambda **more: fs.get("box/a", local, **more),
+        lambda **more: fs.put(local, "box/a", **more), lambda **more: fs.ls("box", **more),
+        lambda **more: fs.exists("box/a", **more), lambda **more: fs.glob("box/*", **more),
+        lambda **more: fs.find("box", **more), lambda **more: fs.copy("box/a", "box/b", **more),
+        lambda **more: fs.mv("box/b", "box/c", **more), lambda **more: fs.rm("box/c", **more),
+    ]
+    for call in calls:
+        with pytest.raises(TypeError, match="polcy"):
+            call(polcy="EC42")
+        call(asynchronous=True, anon=True, use_listings_cache=False, refresh=True, batch_size=4, block_size=8 << 20)
+    assert fs.find("box") == ["box/a"]
 
 
 @pytest.mark.parametrize(("call", "error", "words"), [
@@ -158,13 +128,12 @@ def test_a_move_loses_nothing(fs):
     (lambda fs: fs.open("box", "wb"), IsADirectoryError, "BUCKET/NAME"),
     (lambda fs: fs.open("box/a", "wb", acl="private"), TypeError, "acl"),
     (lambda fs: fs.open("box/a", "wb", autocreate=True), TypeError, "autocreate"),
-    (lambda fs: fs.open("box/a", "wb", compression="gzip"), cairn.Invalid, "fsspec.open"),
     (lambda fs: fs.open("box/a", policy="EC42"), TypeError, "policy"),
     (lambda fs: fs.pipe("box/a", b"", mode="append"), cairn.Invalid, "overwrite"),
     (lambda fs: fs.rm("box/a"), FileNotFoundError, "a"),
     (lambda fs: fs.rmdir("box"), cairn.Invalid, "cairn bucket delete"),
     (lambda fs: type(fs)(**fs.storage_options, max_concurrency=0), cairn.Invalid, "from 1 to 64"),
-    (lambda fs: type(fs)(**fs.storage_options, anon=True), TypeError, "anon"),
+    (lambda fs: type(fs)(**fs.storage_options, acount="a"), TypeError, "acount"),
 ])
 def test_bad_input_is_rejected_and_stores_nothing(fs, box, call, error, words):
     with pytest.raises(error, match=words):

@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from datetime import datetime
 from typing import TypedDict, TypeVar
 
+from ._media_types import guess_media_type
 from .answers import Newest, Page, Versioning
 from .errors import Invalid
 
@@ -14,13 +15,13 @@ T = TypeVar("T")
 class PutOptions(TypedDict, total=False):
     """The keywords of `Container.put`, and of `Container.open` for writing."""
 
-    media_type: str | None
+    media_type: str | None  # by default guessed from the name's extension
     properties: Mapping[str, str] | None
     headers: Mapping[str, str] | None  # such as "cache-control" and "disposition", which the gateways serve
     tags: Mapping[str, str] | None
     policy: str | None
     expires: datetime | None
-    md5: bool  # also compute the MD5, which the gateways then return as the ETag
+    md5: bool  # compute the MD5, which the gateways return as the ETag; on by default
     encrypt: bool  # even if the container has no default encryption
     kms_key: str | None  # encrypt under this KMS key of the account
     etag: str | None  # the BLAKE3 or MD5 that the data must have
@@ -45,13 +46,14 @@ class Bounds(TypedDict, total=False):
 def checked(known: Iterable[str], options: Mapping[str, object]) -> dict[str, object]:
     """Rejects an unknown keyword, as Python does for named parameters."""
     if unknown := options.keys() - known:
-        raise TypeError(f"unexpected keyword argument {min(unknown)!r}; valid keywords: {', '.join(known)}")
+        valid = f"; valid keywords: {', '.join(known)}" if known else ""
+        raise TypeError(f"unexpected keyword argument {min(unknown)!r}{valid}")
     return dict(options)
 
 
-def put_arguments(options: PutOptions) -> dict[str, object]:
+def put_arguments(name: str, options: PutOptions) -> dict[str, object]:
     arguments = checked(PutOptions.__annotations__, options)
-    version, expires = options.get("if_version"), options.get("expires")
+    version = options.get("if_version")
     if options.get("if_absent"):
         if version is not None:
             raise Invalid("if_absent and if_version are mutually exclusive")
@@ -60,12 +62,17 @@ def put_arguments(options: PutOptions) -> dict[str, object]:
         arguments["precondition"] = {"Version": version}
     return arguments | {
         "if_absent": bool(options.get("if_absent")),
-        "mime_type": options.get("media_type"),
+        "md5": options.get("md5", True),
+        "mime_type": options.get("media_type") or guess_media_type(name),
         "expect_etag": options.get("etag"),
         "content": options.get("content_id"),
         "expires": None,
-        "delete_at": expires and math.ceil(expires.timestamp()),
+        "delete_at": expiry_argument(options.get("expires")),
     }
+
+
+def expiry_argument(expires: datetime | None) -> int | None:
+    return None if expires is None else math.ceil(expires.timestamp())
 
 
 def changes(properties: Mapping[str, str] | None, remove: Iterable[str], clear: bool) -> dict[str, object]:

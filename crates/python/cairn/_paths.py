@@ -9,6 +9,8 @@ from typing import Any, cast
 
 from fsspec import AbstractFileSystem  # type: ignore[import-not-found, import-untyped, unused-ignore]
 
+from ._hints import check_hints
+from ._moves import Pair, check_distinct, check_one_to_one, move_object, parents, planned
 from .answers import ObjectEntry
 from .client import Client
 from .container import Container
@@ -106,7 +108,8 @@ class Paths(AbstractFileSystem):  # type: ignore[misc]
         with advised(path):
             return file_info(bucket.name, bucket.stat(name, version=version))
 
-    def ls(self, path: str, detail: bool = True, refresh: bool = True) -> list[Info] | list[str]:
+    def ls(self, path: str, detail: bool = True, **hints: Any) -> list[Info] | list[str]:
+        check_hints(hints)
         path = self._strip_protocol(path)
         if not path:
             with advised("cairn://"):
@@ -117,7 +120,8 @@ class Paths(AbstractFileSystem):  # type: ignore[misc]
             found = [self.info(path)] if "/" in path else []
         return found if detail else [info["name"] for info in found]
 
-    def info(self, path: str, refresh: bool = True, version: int | None = None) -> Info:
+    def info(self, path: str, *, version: int | None = None, **hints: Any) -> Info:
+        check_hints(hints)
         path = self._strip_protocol(path)
         if "/" in path or version is not None:
             try:
@@ -158,9 +162,10 @@ class Paths(AbstractFileSystem):  # type: ignore[misc]
         return super().walk(path, maxdepth, topdown, on_error, **options)
 
     def find(
-        self, path: str, maxdepth: int | None = None, withdirs: bool = False, detail: bool = False, refresh: bool = True
+        self, path: str, maxdepth: int | None = None, withdirs: bool = False, detail: bool = False, **hints: Any
     ) -> Any:
         """Without `maxdepth`, this takes one listing, and not one for each directory."""
+        check_hints(hints)
         path = self._strip_protocol(path)
         if maxdepth is not None or not path:
             return super().find(path, maxdepth, withdirs, detail)
@@ -186,7 +191,8 @@ class Paths(AbstractFileSystem):  # type: ignore[misc]
         """fsspec passes the options of `cat`, `get` and `copy` here too. The call for each file checks them."""
         return super().expand_path(path, recursive, maxdepth, assume_literal=assume_literal)
 
-    def mkdir(self, path: str, create_parents: bool = True) -> None:
+    def mkdir(self, path: str, create_parents: bool = True, **hints: Any) -> None:
+        check_hints(hints, ["mode"])
         self.makedirs(path)
 
     def makedirs(self, path: str, exist_ok: bool = False) -> None:
@@ -205,10 +211,10 @@ class Paths(AbstractFileSystem):  # type: ignore[misc]
         with advised(path):
             bucket.delete(f"{name}/")
 
-    def cp_file(self, path1: str, path2: str, version: int | None = None) -> None:
+    def cp_file(self, path1: str, path2: str, version: int | None = None, **hints: Any) -> None:
         """Copies on the servers."""
-        if self._strip_protocol(path1) == self._strip_protocol(path2):
-            raise Invalid(f"{path1} would be copied onto itself: choose another target")
+        check_hints(hints)
+        check_distinct(Pair(self._strip_protocol(path1), self._strip_protocol(path2)))
         try:
             (bucket, name), (to, new_name) = self._object(path1), self._object(path2)
             with advised(f"copying {path1} to {path2}"):
@@ -221,17 +227,52 @@ class Paths(AbstractFileSystem):  # type: ignore[misc]
         self, path1: Any, path2: Any, recursive: bool = False, maxdepth: int | None = None,
         on_error: str | None = None, **options: Any,
     ) -> None:
-        super().copy(path1, path2, recursive, maxdepth, on_error or "raise", **options)
+        pairs = planned(self, path1, path2, recursive, maxdepth)
+        sources, targets = [pair.source for pair in pairs], [pair.target for pair in pairs]
+        super().copy(sources, targets, on_error=on_error or "raise", **options)
 
-    def mv(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: int | None = None) -> None:
-        """Copies, and then deletes only what was there before: the target may lie inside the source."""
-        if path1 != path2:
-            sources = self.expand_path(path1, recursive, maxdepth)
-            self.copy(path1, path2, recursive, maxdepth)
-            self._remove(sources, path1, recursive)
+    def mv(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: int | None = None, **hints: Any) -> None:
+        """Moves one object after another. A target that is also a source is vacated before it is filled."""
+        check_hints(hints)
+        if path1 == path2:
+            return
+        pairs = planned(self, path1, path2, recursive, maxdepth)
+        check_one_to_one(pairs)
+        if not pairs and not recursive and self.isdir(path1):
+            raise IsADirectoryError(f"{path1} is a directory: pass recursive=True")
+        # A directory is gone once its objects have moved, so this must be known beforehand.
+        sources = {pair.source for pair in pairs}
+        directories = sources & parents(sources)
+        objects = {path for path in sources if path not in directories or self.isfile(path)}
+        has_contents = recursive and not (isinstance(path1, list) and isinstance(path2, list))
+        for pair in pairs:
+            with advised(f"moving {pair.source} to {pair.target}"):
+                is_object = pair.source in objects and self._move_unless_directory(pair)
+                if pair.source in directories or (has_contents and not is_object):
+                    self._move_marker(pair)
+                elif not is_object:
+                    raise IsADirectoryError(f"{pair.source} is a directory: move it alone, with recursive=True")
 
-    def rm(self, path: Any, recursive: bool = False, maxdepth: int | None = None) -> None:
+    def _move_unless_directory(self, pair: Pair) -> bool:
+        try:
+            move_object(*self._object(pair.source), *self._object(pair.target))
+        except (NoSuchObject, IsADirectoryError):
+            if not self.isdir(pair.source):
+                raise
+            return False
+        return True
+
+    def _move_marker(self, directory: Pair) -> None:
+        (bucket, name), (to, new_name) = self._split(directory.source), self._split(directory.target)
+        if name and new_name:
+            with suppress(NoSuchObject):
+                move_object(bucket, f"{name}/", to, f"{new_name}/")
+        elif name:
+            bucket.delete_many([f"{name}/"])
+
+    def rm(self, path: Any, recursive: bool = False, maxdepth: int | None = None, **hints: Any) -> None:
         """Deletes objects. A bucket is only emptied."""
+        check_hints(hints)
         self._remove(self.expand_path(path, recursive, maxdepth), path, recursive)
 
     def rm_file(self, path: str) -> None:

@@ -120,6 +120,9 @@ class _RawWriter(io.RawIOBase):
             self._upload.abandon()
             raise
 
+    def prepare(self) -> None:
+        self._upload.prepare()
+
     def finish(self) -> Stored:
         return _decode.result(Stored, json.loads(self._upload.finish()))
 
@@ -168,6 +171,15 @@ class Writer(_Storing, io.BufferedWriter):
     def __init__(self, upload: _native.Upload, name: str) -> None:
         self._sink = _RawWriter(upload, name)
         super().__init__(self._sink, PIECE_BYTES)
+
+    def _prepare(self) -> None:
+        """Writes the rest of the data to the servers and frees the connections, so that `close` only commits."""
+        try:
+            self.flush()
+            self._sink.prepare()
+        except BaseException:
+            self.discard()
+            raise
 
 
 class TextWriter(_Storing, io.TextIOWrapper):

@@ -6,15 +6,18 @@ import uuid
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
-from typing import IO, Any, Unpack
+from typing import IO, Any
+from weakref import WeakValueDictionary
 
 from fsspec.callbacks import DEFAULT_CALLBACK  # type: ignore[import-not-found, import-untyped, unused-ignore]
+from fsspec.compression import compr  # type: ignore[import-not-found, import-untyped, unused-ignore]
 from fsspec.core import get_compression  # type: ignore[import-not-found, import-untyped, unused-ignore]
 
-from ._options import PutOptions, checked
+from ._hints import check_hints, without_hints
 from ._paths import Paths, advised
 from ._ranges import OpenVersion, concurrently
-from ._spec_files import FileReader, FileWriter
+from ._spec_files import FileReader
+from ._spec_writers import CairnTransaction, CompressedWriter, FileWriter
 from .client import Client
 from .errors import Invalid, NoSuchObject, ObjectExists
 from .files import PIECE_BYTES
@@ -23,6 +26,11 @@ __all__ = ["CairnFileSystem"]
 
 MAX_CONCURRENCY = 64
 
+SECRETS = "key", "secret_access_key"
+
+# The file systems that were pickled without their secret, by their `_id`.
+_PICKLED: "WeakValueDictionary[str, CairnFileSystem]" = WeakValueDictionary()
+
 
 class CairnFileSystem(Paths):
     """The buckets of one account. It never creates or deletes a bucket.
@@ -30,6 +38,8 @@ class CairnFileSystem(Paths):
     `address`, `access_key_id`, `secret_access_key` and the other keywords are those of `cairn.Client`;
     `connection_timeout` is its `connecting_within`. One call reads at most `max_concurrency` ranges at a time.
     """
+
+    transaction_type = CairnTransaction
 
     def __init__(
         self, credentials: str | os.PathLike[str] | None = None, *, max_concurrency: int = 8,
@@ -42,19 +52,25 @@ class CairnFileSystem(Paths):
         super().__init__()
         self.max_concurrency = max_concurrency
         self._credentials = None if credentials is None else os.path.abspath(credentials)
-        self._client = Client(credentials, **login)
+        self._id = uuid.uuid4().hex
+        self._client = Client(credentials, **without_hints(login))
         if connection_timeout is not None:
             self._client = self._client.connecting_within(connection_timeout)
 
     def __reduce__(self) -> tuple[Any, ...]:
+        """No pickle has a secret. Dask pickles even without workers, so in its place it refers to this object."""
+        if any(self.storage_options.get(name) for name in SECRETS):
+            _PICKLED[self._id] = self
+            public = {name: value for name, value in self.storage_options.items() if name not in SECRETS}
+            return _restore_secret, (self._id, type(self), self.storage_args, public)
         options = self.storage_options | {"credentials": self._credentials}
         return _restore, (self._client, type(self), options)
 
     def to_dict(self, *, include_password: bool = True) -> dict[str, Any]:
         described: dict[str, Any] = super().to_dict(include_password=include_password)
         if not include_password:
-            described.pop("key", None)
-            described.pop("secret_access_key", None)
+            for name in SECRETS:
+                described.pop(name, None)
         return described
 
     def open(
@@ -62,9 +78,9 @@ class CairnFileSystem(Paths):
         compression: str | None = None, **options: Any,
     ) -> Any:
         """Reading takes `version` and fsspec's caches. Writing takes the keywords of `cairn.PutOptions`."""
-        # fsspec's compressors do not close the file beneath them, and leave it to be stored by garbage collection.
-        if "r" not in mode and get_compression(self._strip_protocol(path), compression):
-            raise Invalid("to write with compression, use fsspec.open(url, mode, compression=...)")
+        path = self._strip_protocol(path)
+        if "r" not in mode and "b" in mode and (codec := get_compression(path, compression)):
+            return CompressedWriter(super().open(path, mode, **options), compr[codec])
         return super().open(path, mode, block_size, cache_options, compression, **options)
 
     def _open(
@@ -72,20 +88,21 @@ class CairnFileSystem(Paths):
         cache_options: dict[str, Any] | None = None, **options: Any,
     ) -> FileReader | FileWriter:
         if mode == "rb":
-            checked(("version", "cache_type", "size"), options)
+            check_hints(options, ["version", "size"])
             version = self._locate(path, options.get("version"), [slice(None)])
             if options.get("size") not in (None, version.info.size):
                 raise Invalid(f"{path} has {version.info.size} bytes, not {options['size']}: omit size=")
             return FileReader(self, path, version, block_size, options.get("cache_type"), cache_options)
         if mode not in ("wb", "ab", "xb"):
             raise Invalid(f"the mode must be r, w, a or x, followed by b for bytes, not {mode!r}")
-        if block_size is not None or cache_options is not None or "autocreate" in options:
-            raise TypeError("block_size, cache_options and autocreate are not valid keywords for writing")
+        if "autocreate" in options:
+            raise TypeError("autocreate is not a valid keyword here: create the bucket with `cairn bucket create`")
         bucket, name = self._object(path)
         # fsspec's callers expect this error from `open`. The commit checks again, atomically.
         if mode == "xb" and self.isfile(path):
             raise ObjectExists(f"{path} exists: choose another name, or replace it with the mode w")
-        options |= {"autocreate": False} | {"ab": {"append": True}, "xb": {"if_absent": True}}.get(mode, {})
+        options = without_hints(options) | {"autocreate": False}
+        options |= {"ab": {"append": True}, "xb": {"if_absent": True}}.get(mode, {})
         return FileWriter(path, mode, bucket.open(name, "wb", **options), autocommit)
 
     def _locate(self, path: str, version: int | None, ranges: list[slice]) -> OpenVersion:
@@ -93,8 +110,9 @@ class CairnFileSystem(Paths):
             return OpenVersion(*self._object(path), version, ranges)
 
     def cat_file(
-        self, path: str, start: int | None = None, end: int | None = None, version: int | None = None
+        self, path: str, start: int | None = None, end: int | None = None, version: int | None = None, **hints: Any
     ) -> bytes:
+        check_hints(hints)
         with advised(path), closing(self._locate(path, version, [slice(start, end)])) as located:
             return located.read_concurrently(slice(start, end), self.max_concurrency)
 
@@ -103,9 +121,10 @@ class CairnFileSystem(Paths):
 
     def cat_ranges(
         self, paths: list[str], starts: list[int | None] | int | None, ends: list[int | None] | int | None,
-        max_gap: None = None, on_error: str = "return",
+        max_gap: None = None, on_error: str = "return", **hints: Any,
     ) -> list[bytes | Exception]:
         """Reads the ranges concurrently. All ranges of one path come from one version."""
+        check_hints(hints)
         if max_gap is not None:
             raise NotImplementedError("max_gap is not supported: merge ranges with fsspec.utils.merge_offset_ranges")
         if on_error not in ("return", "raise"):
@@ -146,9 +165,10 @@ class CairnFileSystem(Paths):
 
     def get_file(
         self, rpath: str, lpath: Any = None, callback: Any = DEFAULT_CALLBACK, outfile: IO[bytes] | None = None,
-        version: int | None = None,
+        version: int | None = None, **hints: Any,
     ) -> None:
         """Downloads to an open file, or to a path, which gets the data only once that is complete and synced."""
+        check_hints(hints)
         target = lpath if outfile is None else outfile
         try:
             located = self._locate(rpath, version, [slice(None)])
@@ -164,14 +184,13 @@ class CairnFileSystem(Paths):
                 file.write(piece)
                 callback.relative_update(len(piece))
 
-    def pipe_file(self, path: str, value: bytes, mode: str = "overwrite", **options: Unpack[PutOptions]) -> None:
+    def pipe_file(self, path: str, value: bytes, mode: str = "overwrite", **options: Any) -> None:
         options.setdefault("size", memoryview(value).nbytes)
         with self.open(path, _file_mode(mode), **options) as file:
             file.write(value)
 
     def put_file(
-        self, lpath: str, rpath: str, callback: Any = DEFAULT_CALLBACK, mode: str = "overwrite",
-        **options: Unpack[PutOptions],
+        self, lpath: str, rpath: str, callback: Any = DEFAULT_CALLBACK, mode: str = "overwrite", **options: Any
     ) -> None:
         if os.path.isdir(lpath):
             self.makedirs(rpath, exist_ok=True)
@@ -188,6 +207,20 @@ class CairnFileSystem(Paths):
 def _restore(_client: Client, kind: type[CairnFileSystem], options: dict[str, Any]) -> CairnFileSystem:
     """The client is in the pickle for its checks: it refuses to pickle a secret, and to become another user."""
     return kind(**options)
+
+
+def _restore_secret(
+    pickled_id: str, kind: type[CairnFileSystem], arguments: tuple[Any, ...], options: dict[str, Any]
+) -> CairnFileSystem:
+    if (original := _PICKLED.get(pickled_id)) is not None:
+        return original
+    access_key_id, secret = options.get("access_key_id"), os.environ.get("CAIRN_SECRET_KEY")
+    if not access_key_id or not secret or os.environ.get("CAIRN_ACCESS_KEY") != access_key_id:
+        raise Invalid(
+            "the file system was pickled without its secret: give this process the same access key in CAIRN_ACCESS_KEY "
+            "and CAIRN_SECRET_KEY, or create the file system from a credentials file"
+        )
+    return kind(*arguments, **options, secret_access_key=secret)
 
 
 def _file_mode(mode: str) -> str:

@@ -7,12 +7,13 @@ import os
 import sys
 from collections.abc import Generator, Iterable, Iterator, Mapping
 from contextlib import closing
+from datetime import datetime
 from functools import partial
 from typing import Literal, Protocol, Unpack, overload
 
 from . import _decode
 from ._caller import Caller
-from ._options import PutOptions, changes, name_list, put_arguments
+from ._options import PutOptions, changes, expiry_argument, name_list, put_arguments
 from .answers import ObjectInfo, Place, PolicyChange, Stored
 from .errors import Invalid, NoSuchAccount, NoSuchContainer, NoSuchObject
 from .files import PIECE_BYTES, Reader, TextWriter, Writer
@@ -39,7 +40,7 @@ class Objects:
 
         An exception from the source propagates unchanged, and nothing is stored.
         """
-        arguments = put_arguments(options)
+        arguments = put_arguments(name, options)
         if isinstance(source, str):
             raise TypeError("a str could be either data or a file name: pass text.encode() or Path(name)")
         if isinstance(source, os.PathLike):
@@ -125,7 +126,7 @@ class Objects:
             options["append"] = True
         if action == "x":
             options["if_absent"] = True
-        upload = self._call.upload(name=name, **put_arguments(options))
+        upload = self._call.upload(name=name, **put_arguments(name, options))
         return Writer(upload, name) if binary else TextWriter(upload, name, encoding, errors, newline)
 
     def stat(self, name: str, *, version: int | None = None, markers: bool = False) -> ObjectInfo:
@@ -163,15 +164,18 @@ class Objects:
     def link(
         self, name: str, new_name: str, *, to: "Objects | None" = None, version: int | None = None,
         properties: Mapping[str, str] | None = None, content_id: str | None = None, autocreate: bool | None = None,
+        expires: datetime | None = None,
     ) -> int:
         """Makes a server-side copy in this container or another, and returns the copy's version.
 
-        The copy has the object's properties unless `properties` replaces them. `autocreate` is as for `put`.
+        The copy has the object's properties unless `properties` replaces them. `autocreate` and `expires` are as for
+        `put`.
         """
         to = self if to is None else to
         linked = self._call(
             "object.link", name=name, version=version, to_account=to.account, to_container=to.name, to_name=new_name,
             replace_properties=properties, content=content_id, autocreate=autocreate,
+            delete_at=expiry_argument(expires),
         )
         return int(linked["version"])
 

@@ -29,6 +29,14 @@ pub async fn call(call: &str, client: &Client, arguments: &Arguments) -> Result<
         "delete" => {
             json!(with!(client.delete_object(account, container, name), arguments, version).await?)
         }
+        "delete_if" => {
+            let mut remove = client.remove_object(account, container, name);
+            for condition in arguments.get::<Vec<Condition>>("conditions")? {
+                remove = remove.condition(condition);
+            }
+            remove.await?;
+            Value::Null
+        }
         "touch" => {
             json!(with!(client.touch_object(account, container, name), arguments, version).await?)
         }
@@ -75,6 +83,7 @@ pub async fn call(call: &str, client: &Client, arguments: &Arguments) -> Result<
                 &arguments.get("to_container")?,
                 &arguments.get("to_name")?,
             );
+            let link = link.delete_at(arguments.get("delete_at")?);
             json!(with!(link, arguments, content, replace_properties, autocreate).await?)
         }
         _ => return Err(unknown_call_error(call)),

@@ -46,7 +46,8 @@ class Contents(Calls):
         with self._container(account, container, keywords, "content_id") as bucket:
             try:
                 stored = bucket.put(
-                    name, source, md5=True, etag=etag or None, media_type=mime_type or None, policy=policy or None,
+                    name, source, etag=etag or None, media_type=mime_type or "application/octet-stream",
+                    policy=policy or None,
                     properties=non_empty({**(properties or {}), **(metadata or {})}), append=bool(append),
                     content_id=kwargs.get("content_id"), autocreate=bool(self._keyword(kwargs, "autocreate")),
                     write_timeout=self._timeout(kwargs, "write_timeout"),
