@@ -34,7 +34,7 @@ def container(server):
 READS = ["files", "folder", "object?name=o", "download?name=o", "settings"]
 WRITES = ["files", "upload-begin?name=n&size=1", "upload-whole?name=n&size=0", "delete?chosen=oo&sure",
           "delete?whole&sure", "settings?do=quota&quota=1", "object?name=o&version=1&do=tags",
-          "object?name=o&version=1&do=remove", "object?name=o&version=1&do=current"]
+          "object?name=o&version=1&do=remove", "object?name=o&version=1&do=current", "restore?chosen=oo&sure"]
 ADMIN_WRITES = ["settings?do=public", "settings?do=expire&days=1", "settings?do=policy"]
 CLUSTER_READS = ["health", "volumes", "volume?volume=1", "rebuild?volume=1", "work", "cluster", "user?user=operator"]
 CLUSTER_WRITES = ["volume?volume=1&do=lock", "rebalance", "host?host=h&do=pause", "work?worker=scrub&do=run",

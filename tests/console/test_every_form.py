@@ -139,6 +139,7 @@ FORMS = {
          Refusal("redundancy", "Show the plan", {"hosts": "0", "disks": "x"}, "disks")],
         Refusal("redundancy?hosts=0&disks=1&force=on", "Apply the plan", status=409, forged={"epoch": "0"}),
     ],
+    "restore.html": ["asks for a confirmation, has no input, and names failed objects on its own page"],
     "rewind.html": [
         "appears only after a round of ten seconds, and has no input",
         Refusal(SETTINGS, "Rewind", status=404, forged=NO_BUCKET, after=PLAN, returns=True),

@@ -3,7 +3,7 @@
 use crate::{
     pages::{
         access, activity, cluster, delete, files, folder, health, host, iam, login, object,
-        redundancy, rewind, settings, share, sign_on, space, user, volume, volumes, work,
+        redundancy, restore, rewind, settings, share, sign_on, space, user, volume, volumes, work,
     },
     reply::HandlerResult,
     request::{ConsoleRequest, UserRequest},
@@ -59,6 +59,7 @@ routes! {
     POST "end-link" User share::links::end,
     GET "delete" User delete::ask,
     POST "delete" User delete::delete,
+    POST "restore" User restore::restore,
     GET "settings" User settings::show,
     POST "settings" User settings::change,
     GET "rewind" User rewind::show,

@@ -2,9 +2,15 @@
 
 use crate::{
     failure::{ConsoleError, Result},
+    links::Folder,
+    markup::{self, Markup},
     request::UserRequest,
 };
 use gateway::http::path;
+use std::time::Duration;
+
+/// How long one request works on a selection. The browser then sends the rest again.
+pub const ROUND_DURATION: Duration = Duration::from_secs(10);
 
 /// An object, or all objects of a folder.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,6 +49,12 @@ impl SelectedEntry {
     pub fn name(&self) -> &str {
         let (Self::Object(name) | Self::Folder(name)) = self;
         name
+    }
+
+    /// Its name within a folder, and whether it is a folder itself.
+    pub fn label(&self, folder: &Folder) -> (Markup, bool) {
+        let relative_name = self.name().strip_prefix(&folder.prefix).unwrap_or(self.name());
+        (markup::name(relative_name), matches!(self, Self::Folder(_)))
     }
 
     fn parse(value: &str) -> Option<Self> {

@@ -10,7 +10,7 @@ use crate::{
     pages::components::crumbs,
     reply::{self, HandlerResult},
     request::UserRequest,
-    selection::SelectedEntry,
+    selection::{ROUND_DURATION, SelectedEntry},
 };
 use askama::Template;
 use client::{Container, ErrorKind, ListedName, ObjectName, Version, Versioning, Which};
@@ -21,11 +21,8 @@ use gateway::objects::{
     delete::{self, delete_many},
 };
 use model::Action;
-use std::{collections::VecDeque, time::Duration};
+use std::collections::VecDeque;
 use tokio::time::Instant;
-
-/// The time limit of a round.
-const ROUND_DURATION: Duration = Duration::from_secs(10);
 
 /// The batch size.
 const BATCH: u32 = 1000;
@@ -177,14 +174,8 @@ impl DeleteProgress<'_> {
             let contents = contents(&self.container);
             return Stage::Container { name: name(folder.container.as_str()), contents };
         }
-        let entry = |selected: &SelectedEntry| {
-            (
-                name(selected.name().strip_prefix(&folder.prefix).unwrap_or(selected.name())),
-                matches!(selected, SelectedEntry::Folder(_)),
-            )
-        };
         Stage::Names {
-            names: self.selection.iter().map(entry).collect(),
+            names: self.selection.iter().map(|entry| entry.label(folder)).collect(),
             effect: effect(&self.container),
         }
     }

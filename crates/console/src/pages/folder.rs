@@ -43,6 +43,7 @@ struct FolderPage<'a> {
     is_unlisted: bool,
     is_replica: bool,
     may_delete: bool,
+    may_restore: bool,
     uploads: Option<Markup>,
     incomplete: Vec<IncompleteUpload>,
     view: FolderView<'a>,
@@ -52,8 +53,8 @@ struct FolderPage<'a> {
     sizes: Option<Markup>,
     rows: Vec<EntryRow>,
     listing: FolderListing,
-    /// The form value that selects the whole folder.
-    all: String,
+    /// The form values that select the whole folder, or all matches of a search.
+    all: Vec<String>,
 }
 
 struct OrderOption {
@@ -108,6 +109,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         label: order.label(),
         is_selected: order == view.order,
     };
+    let rows = listing.entries.iter().map(|entry| row(&folder, &view, entry, sizes.as_ref()));
     let page = FolderPage {
         folder: &folder,
         crumbs: crumbs(parents),
@@ -122,18 +124,32 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         is_unlisted,
         is_replica: container.role.replica,
         may_delete: container.may(Action::DeleteObject, Scope::Any),
+        may_restore: may_upload && view.with_deleted,
         uploads: may_upload.then(|| UploadForm::for_folder(&folder, false)),
         incomplete,
         view,
         orders: Order::ALL.map(option).into(),
         keeps_versions: container.versioning.has_ids(),
         sizes: sizes.as_ref().map(describe_sizes),
-        rows: listing.entries.iter().map(|entry| row(&folder, entry, sizes.as_ref())).collect(),
+        rows: rows.collect(),
+        all: select_all(&folder, &view, &listing),
         listing,
-        all: SelectedEntry::Folder(folder.prefix.clone()).form_value(),
     };
     let status = if is_unlisted { StatusCode::FORBIDDEN } else { StatusCode::OK };
     Ok(reply::page(Section::Files, title, &page)?.with_status(status))
+}
+
+/// A search selects nothing unless all its matches are on the page.
+fn select_all(folder: &Folder, view: &FolderView<'_>, listing: &FolderListing) -> Vec<String> {
+    if view.search_text().is_empty() {
+        return vec![SelectedEntry::Folder(folder.prefix.clone()).form_value()];
+    }
+    let is_first_page = view.after.is_empty() && view.skip == 0;
+    if !is_first_page || listing.next.is_some() || listing.rest.is_some() {
+        return Vec::new();
+    }
+    let existing = listing.entries.iter().filter(|entry| entry.is_folder || entry.size.is_some());
+    existing.map(|entry| entry.selected().form_value()).collect()
 }
 
 fn describe_sizes(sizes: &FolderSizes) -> Markup {
@@ -146,7 +162,7 @@ fn describe_sizes(sizes: &FolderSizes) -> Markup {
         let versions = format_count(total.old_versions, "old version");
         text += &format!(", and {bound}{} in {versions}", format_bytes(total.old_bytes));
     }
-    text += ". The list has the sizes of current objects.";
+    text += ". A subfolder's size includes its old versions.";
     if !sizes.is_complete {
         let limit = format_count(MAX_MEASURED_VERSIONS, "version");
         text += &format!(" The count stopped after {limit}; `cairn bucket du BUCKET` counts all.");
@@ -157,14 +173,16 @@ fn describe_sizes(sizes: &FolderSizes) -> Markup {
     prose(&text)
 }
 
-fn row(folder: &Folder, entry: &Entry, sizes: Option<&FolderSizes>) -> EntryRow {
-    let (selected, link) = if entry.is_folder {
-        let with_sizes = if sizes.is_some() { "on" } else { "" };
-        let link = folder.with_prefix(&entry.name).link("folder", &[("sizes", with_sizes)]);
-        (SelectedEntry::Folder(entry.name.clone()), link)
+fn row(
+    folder: &Folder,
+    view: &FolderView<'_>,
+    entry: &Entry,
+    sizes: Option<&FolderSizes>,
+) -> EntryRow {
+    let link = if entry.is_folder {
+        view.subfolder_link(&folder.with_prefix(&entry.name))
     } else {
-        let link = folder.with_prefix("").link("object", &[("name", entry.name.as_str())]);
-        (SelectedEntry::Object(entry.name.clone()), link)
+        folder.with_prefix("").link("object", &[("name", entry.name.as_str())])
     };
     let is_lower_bound = entry.is_folder && sizes.is_some_and(|sizes| !sizes.is_complete);
     let size = match entry.size {
@@ -177,7 +195,7 @@ fn row(folder: &Folder, entry: &Entry, sizes: Option<&FolderSizes>) -> EntryRow 
     EntryRow {
         name: name(relative_name),
         label: plain_name(relative_name),
-        value: selected.form_value(),
+        value: entry.selected().form_value(),
         link,
         is_folder: entry.is_folder,
         size,

@@ -17,6 +17,7 @@ pub mod login;
 pub mod object;
 pub mod redundancy;
 pub mod replication;
+pub mod restore;
 pub mod rewind;
 pub mod scope;
 pub mod settings;

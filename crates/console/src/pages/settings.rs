@@ -198,10 +198,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
             .into_iter()
             .map(|mode| (versioning_label(mode), mode == container.versioning))
             .collect(),
-        quota: container
-            .quota
-            .map(|bytes| (bytes as f64 / GIB as f64).to_string())
-            .unwrap_or_default(),
+        quota: container.quota.map(quota_text).unwrap_or_default(),
         policies: classes
             .available()
             .filter(|option| Some(*option) == policy || is_writable(option))
@@ -307,6 +304,21 @@ async fn change_config(
     edit::set_document(request, bucket, kind, &text).await
 }
 
+/// A quota in the largest unit that expresses it exactly, so that saving the form does not change it.
+fn quota_text(bytes: u64) -> String {
+    let units: [(&str, u64); 6] = [
+        ("TiB", 1 << 40),
+        ("TB", 1_000_000_000_000),
+        ("GiB", GIB),
+        ("GB", 1_000_000_000),
+        ("MiB", 1 << 20),
+        ("MB", 1_000_000),
+    ];
+    let (unit, size) =
+        units.into_iter().find(|(_, size)| bytes.is_multiple_of(*size)).unwrap_or(("B", 1));
+    format!("{}{unit}", bytes / size)
+}
+
 /// Parses a quota. The default unit is GiB.
 fn parse_quota(text: &str) -> Result<u64> {
     let bytes = units::size(text, GIB).map_err(|_| {
@@ -352,6 +364,9 @@ mod tests {
     fn fields_accept_an_optional_unit() {
         let quotas = ["1.5", "1.5 TiB", "0", "1,5"].map(|text| parse_quota(text).ok());
         assert_eq!(quotas, [Some(3 << 29), Some(3 << 39), None, None]);
+        for text in ["500MB", "3GiB", "1536MiB", "2TB", "7B"] {
+            assert_eq!(quota_text(parse_quota(text).unwrap()), text);
+        }
         assert!(parse_quota("lots").unwrap_err().text.contains("a number alone means GiB"));
         let ages =
             ["30", "2 weeks", "1y", "36h", "0"].map(|text| parse_days(text).ok().map(u32::from));

@@ -129,8 +129,12 @@ fn buckets(usage: &UsageReport) -> FigureTable {
     for row in &usage.buckets {
         let account = row.account.as_str();
         let bucket = row.bucket.as_str();
-        let folder =
-            link("folder", &[("account", account), ("container", bucket), ("sizes", "on")]);
+        // A deleted folder may hold the most.
+        let deleted = if row.sizes.old_bytes > 0 { "on" } else { "" };
+        let folder = link(
+            "folder",
+            &[("account", account), ("container", bucket), ("deleted", deleted), ("sizes", "on")],
+        );
         let mut label = RowLabel::name(bucket).with_link(folder);
         if usage.account_count > 1 {
             label = label.with_detail(account);

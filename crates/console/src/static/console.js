@@ -175,6 +175,7 @@ class UploadQueue {
     // Do not ask about an empty folder that already exists.
     if (begun.exists) return { exists: !job.name.endsWith("/") };
     const { name, upload, part_bytes: partBytes } = begun;
+    job.started = upload && { name, upload };
     const progress = (start) => (loaded) => ((job.sent = start + loaded), this.scheduleDraw());
     if (!upload) return this.post("whole", { name, taken, size: file.size }, file, progress(0));
     for (let part = 1, start = 0; start < file.size; part += 1, start += partBytes) {
@@ -204,9 +205,17 @@ class UploadQueue {
     this.problems = this.problems.filter((job) => !resolved.has(job));
     for (const job of jobs) {
       if (taken !== undefined && job.file) this.queue({ ...job, taken: taken || job.taken });
-      else this.bytes -= job.file?.size ?? 0;
+      else this.skip(job);
     }
     this.scheduleDraw(true);
+    this.finish();
+  }
+
+  // The parts of a skipped file would count against the quota.
+  async skip({ file, started }) {
+    this.bytes -= file?.size ?? 0;
+    if (!started) return;
+    await request("POST", `upload-abort?${new URLSearchParams([...this.target, ...Object.entries(started)])}`, { type: "" });
     this.finish();
   }
 

@@ -2,7 +2,9 @@
 //! range of names.
 
 use super::view::{FolderView, Order};
-use crate::{format::format_count, links::Folder, pages::files::PAGE_SIZE};
+use crate::{
+    format::format_count, links::Folder, pages::files::PAGE_SIZE, selection::SelectedEntry,
+};
 use client::{Client, Error, ListedName, ObjectEntry, requests::FolderSizes};
 use gateway::resolve;
 use std::{cmp::Reverse, collections::BTreeMap};
@@ -21,6 +23,17 @@ pub struct Entry {
     /// `None` for a deleted file, and for a folder that was not measured.
     pub size: Option<u64>,
     pub modified: Option<u64>,
+}
+
+impl Entry {
+    /// The entry as a part of a selection.
+    pub fn selected(&self) -> SelectedEntry {
+        if self.is_folder {
+            SelectedEntry::Folder(self.name.clone())
+        } else {
+            SelectedEntry::Object(self.name.clone())
+        }
+    }
 }
 
 /// The rows of one page.
@@ -56,7 +69,7 @@ pub async fn read(
         let bytes: BTreeMap<&str, u64> = sizes
             .folders
             .iter()
-            .map(|row| (row.prefix.as_str(), row.sizes.current_bytes))
+            .map(|row| (row.prefix.as_str(), row.sizes.current_bytes + row.sizes.old_bytes))
             .collect();
         for entry in scan.entries.iter_mut().filter(|entry| entry.is_folder) {
             entry.size = bytes.get(entry.name.as_str()).copied();

@@ -132,6 +132,11 @@ impl<'a> FolderView<'a> {
         folder.link("folder", &parameters)
     }
 
+    /// The URL of a subfolder's first page, with the same order and switches.
+    pub fn subfolder_link(&self, subfolder: &Folder) -> String {
+        FolderView { begin: "", search: "", after: "", skip: 0, ..*self }.link(subfolder)
+    }
+
     /// The URL of the same view of the names after `after`.
     pub fn link_after(&self, folder: &Folder, after: &str) -> String {
         FolderView { after, skip: 0, ..*self }.link(folder)
