@@ -28,7 +28,7 @@ def program(options):
     """Runs a program in which `fs` is the file system."""
 
     def run(text):
-        start = f"import fsspec, gc, gzip, sys\nfs = fsspec.filesystem('cairn', **{options})\n"
+        start = f"import fsspec, gc, gzip, io, sys\nfs = fsspec.filesystem('cairn', **{options})\n"
         command = [sys.executable, "-c", start + text]
         return subprocess.run(command, text=True, capture_output=True, timeout=TIMEOUT_SECONDS)
 
@@ -109,6 +109,12 @@ def test_files_that_are_never_closed_are_stored(fs, program):
         kept.write("data")
         compressed = gzip.open(fs.open("box/kept.gz", "wb"), "wt")
         compressed.write("data")
+        # As in the GzipFile of Python 3.13, a part refers back to its owner.
+        class Part(io.RawIOBase):
+            def close(self):
+                assert self.owner.closed
+        compressed.buffer.part = Part()
+        compressed.buffer.part.owner = compressed.buffer
         with fs.transaction, fsspec.open("cairn://box/exit", "w", **fs.storage_options) as file:
             file.write("data")
             sys.exit(0)

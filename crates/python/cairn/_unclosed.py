@@ -85,7 +85,8 @@ def _close_with_wrappers(files: list[UnclosedFile]) -> None:
     layer: list[Any] = list(files)
     while layer:
         found |= {id(one): one for one in layer}
-        layer = [wrapper for wrapper in _wrappers(layer) if id(wrapper) not in found]
+        inner = found | _parts(layer)
+        layer = [wrapper for wrapper in _neighbours(gc.get_referrers, layer) if id(wrapper) not in inner]
     for one in reversed(found.values()):
         try:
             one.close()
@@ -94,12 +95,21 @@ def _close_with_wrappers(files: list[UnclosedFile]) -> None:
             print(f"{one!r} was never closed, and could not be written to cairn://: {error}", file=sys.stderr)
 
 
-def _wrappers(files: list[Any]) -> list[Any]:
-    """The objects that hold one of the files, and close themselves when they are collected."""
-    holders = gc.get_referrers(*files)
-    if attributes := [holder for holder in holders if isinstance(holder, dict)]:
-        holders += gc.get_referrers(*attributes)
-    return [holder for holder in holders if hasattr(type(holder), "__del__") and hasattr(type(holder), "close")]
+def _parts(wrappers: list[Any]) -> dict[int, Any]:
+    """All that the wrappers hold. A part that refers back to its owner, as in `GzipFile`, is no wrapper."""
+    found: dict[int, Any] = {}
+    layer = wrappers
+    while layer := [part for part in _neighbours(gc.get_referents, layer) if id(part) not in found]:
+        found |= {id(part): part for part in layer}
+    return found
+
+
+def _neighbours(related: Callable[..., list[Any]], objects: list[Any]) -> list[Any]:
+    """Those related objects that close themselves when they are collected. An attribute counts as a reference."""
+    found = related(*objects)
+    if attributes := [one for one in found if isinstance(one, dict)]:
+        found += related(*attributes)
+    return [one for one in found if hasattr(type(one), "__del__") and hasattr(type(one), "close")]
 
 
 class _FailingAtExit:
