@@ -5,7 +5,7 @@ pub use crate::{
     error::VolumeFailure,
     read::{
         damage::{Damage, DamageKind, Damages},
-        file::UnfinishedFile,
+        file::{ParentDirectory, UnfinishedFile},
         sparse::SparseFile,
     },
     timings::{Stages, Timings},
