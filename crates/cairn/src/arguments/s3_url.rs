@@ -216,6 +216,15 @@ impl UrlLine {
                 let name = last_part(file).filter(|_| *file != "-");
                 key.push(name.ok_or_else(|| missing_key(url))?);
             }
+            (verb @ ("put" | "get"), [first, second, ..]) if are_files(url, first, second) => {
+                return Err(usage!(
+                    "{} and {} follow the folder {}, but {verb} takes one file: name its object \
+                     in the URL, as in s3://BUCKET/KEY FILE, or use `cairn cp` for several",
+                    first.display(),
+                    second.display(),
+                    url.typed
+                ));
+            }
             ("get", [file]) if Path::new(file).is_dir() && !key.is_empty() => {
                 let name = last_part(&key).ok_or_else(|| missing_key(url))?;
                 *file = Path::new(file).join(name).into();
@@ -267,6 +276,15 @@ pub fn refuse_urls_as_paths(matches: &ArgMatches) -> Result<(), clap::Error> {
         return Err(clap::Error::raw(ErrorKind::InvalidValue, text));
     }
     matches.subcommand().map_or(Ok(()), |(_, matches)| refuse_urls_as_paths(matches))
+}
+
+/// Whether two words after a URL are files, as from `*.jpg`. Read as OBJECT and FILE, they would give one's data the
+/// other's name. A bucket without a slash may stand for BUCKET in the positional form.
+fn are_files(url: &S3Url, first: &OsStr, second: &OsStr) -> bool {
+    if url.typed.ends_with('/') {
+        return true;
+    }
+    url.is_folder() && first != second && second != "-" && Path::new(first).exists()
 }
 
 fn missing_key(url: &S3Url) -> anyhow::Error {

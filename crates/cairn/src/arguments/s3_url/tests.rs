@@ -86,6 +86,9 @@ fn no_part_of_a_url_is_ignored() {
         ("key create --bucket s3://b/d/", "whole bucket"),
         ("object delete s3://b/k s3://c/k", "different buckets"),
         ("object put s3://b/d/ -", "names no object"),
+        ("object put s3://b/ a.jpg b.jpg", "takes one file"),
+        ("object get s3://b/d/ a.jpg b.jpg", "takes one file"),
+        ("object put s3://b /dev/null b.jpg", "takes one file"),
         ("object get s3://b/d/.. .", "names no object"),
         ("object list s3://", "names no bucket"),
     ] {
