@@ -270,7 +270,7 @@ fn interrupted_transfers_resume() {
         assert_eq!(output.code, (stop_signal == Signal::INT).then_some(130), "{}", output.stderr);
         assert!(saved_files() < 400, "the download finished before the signal");
         for (name, file) in read_files(&download_dir) {
-            let partial = name.starts_with(".cairn-partial");
+            let partial = name.extension().is_some_and(|extension| extension == "part");
             assert!(partial || originals[&name] == file, "{}", name.display());
             assert!(
                 !partial || stop_signal == Signal::KILL,
@@ -311,12 +311,10 @@ fn files_that_cannot_be_uploaded_are_reported() {
     rustix::fs::mknodat(rustix::fs::CWD, tree.join("pipe"), pipe, mode, 0).unwrap();
 
     let output = store.cli(&["object", "put", "--create-bucket", "-r", "c", tree_path]);
-    output.assert_error_with_notes(1, &["2 of 5 files not stored", "UTF-8", "1254", "1024"]);
-    for expected in ["link: a symbolic link", "pipe: neither"] {
-        assert!(output.stderr.contains(expected), "{expected:?} is not in {}", output.stderr);
-    }
+    output.assert_error_with_notes(1, &["3 of 9 files not stored", "UTF-8", "1254", "1024"]);
+    assert!(output.stderr.contains("pipe: neither"), "{}", output.stderr);
     let text = String::from_utf8(output.stdout).unwrap();
-    assert!(text.contains("stored 3 files") && text.contains("4 skipped; 2 failed"), "{text}");
+    assert!(text.contains("stored 6 files") && text.contains("1 skipped; 2 failed"), "{text}");
 
     let output = store.cli(&["object", "put", "-r", "c", tree_path, "--json", "--follow-links"]);
     assert_eq!(output.code, Some(1));

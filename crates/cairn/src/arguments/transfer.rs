@@ -20,14 +20,25 @@ Examples:
   date | cairn object put logs today - --append
   cairn object put -r photos ./pictures
   cairn object put -r s3://backups/host1/etc /etc --jobs 16
+  cairn object put -r s3://website ./site --exclude '.git/*' --delete --dry-run
 
 After a URL that ends with a slash or with its bucket, the object gets the name of the file.
+A single file's mode is stored unless it is 644 or 664. Its time is not stored.
 
 With -r, each file below the directory becomes an object named after its relative path. A file is
 skipped if the object has the same size and either the same modification time (the property mtime)
-or the same BLAKE3 checksum, so repeating an interrupted upload resumes it. An empty directory
-becomes an empty object with a trailing '/' and the content type application/directory. Symbolic
-links and special files are skipped and reported. Objects without a matching file are not deleted.
+or the same BLAKE3 checksum, so repeating an interrupted upload resumes it. A file that is left
+out, such as a pipe or one that the key may not store, is named and fails the command; the others
+are stored. The command also fails if a file has the name of a folder in the bucket, or the reverse.
+
+A tree keeps the modes and times of files, and symbolic links. They are stored as s3fs reads them:
+in the properties mode and mtime, with a link's target as its data. A subdirectory that is empty,
+or whose mode is not 755 or 775, becomes an empty object with a trailing '/' and the content type
+application/directory. Owners, ACLs, extended attributes, the times of directories and the mode of
+DIR itself are not stored. Hard links become separate objects.
+
+--delete removes the objects without a file after the upload. It removes nothing if anything has
+failed, or if the directory has no file.
 
 If a file grows during the upload, as a log does, only its initial length is stored. A file that
 is otherwise modified or truncated during the upload is not stored."
@@ -50,7 +61,7 @@ pub struct PutArgs {
     /// Content ID: 32 hexadecimal digits, unique in the bucket
     #[arg(long, value_name = "ID", conflicts_with = "recursive")]
     pub content_id: Option<String>,
-    /// With -r: follow symbolic links
+    /// With -r: store what symbolic links point to, instead of the links
     #[arg(long, help_heading = TREE_HEADING)]
     pub follow_links: bool,
     /// Storage policy [default: the bucket's policy]
@@ -108,8 +119,11 @@ pub struct PutArgs {
                       cairn object get [OPTIONS] s3://<BUCKET>/<OBJECT> [FILE]\n       \
                       cairn object get -r [OPTIONS] <BUCKET> <DIR>",
     after_help = "\
-The file appears only after the download is complete and verified, and replaces any file or
-symbolic link of that name. Long runs of zeros are written as holes (a sparse file).
+The file appears only after the download is complete and verified. It keeps the mode and the owner
+of a file that it replaces. A new file gets the stored mode, if there is one. Setuid and setgid bits
+are never set. If FILE is a symbolic link, it is followed, but refused if it has the object's name:
+-r may have restored it. Devices, pipes and names such as /dev/stdout are written directly. Long runs
+of zeros are written as holes (a sparse file).
 
 Examples:
   cairn object get s3://photos/2026/cat.jpg ./cat.jpg
@@ -122,9 +136,15 @@ Examples:
 With -r, each object becomes a file below the directory, which is created if missing. Empty
 objects that mark directories (application/directory, or a trailing '/') become directories. A
 file is skipped if it has the object's size and either its modification time or its BLAKE3
-checksum. Names that would escape the directory, or be both a file and a directory, are rejected
-and reported. Partial downloads are kept in DIR/.cairn-partial, which the next run clears. Files
-without a matching object are not deleted."
+checksum. Stored symbolic links are restored, and no link below the directory is followed.
+
+An object that is left out is named and fails the command; the others are saved. That applies to
+names that would escape the directory or be both a file and a directory, and to names that exist as
+another kind of file. A prefix without objects fails with exit code 5. Unfinished files are named
+.NAME.XXXX.part; if the command is killed, the next run removes them.
+
+--delete removes the files without an object before the download, and lets links and files replace
+each other. It removes nothing if the listing fails or has no file."
 )]
 pub struct GetArgs {
     /// Bucket name
@@ -187,6 +207,19 @@ pub struct TreeArgs {
     /// With -r: always compare checksums, ignoring modification times
     #[arg(long, help_heading = TREE_HEADING)]
     pub checksum: bool,
+    /// With -r: leave out the files whose relative path matches; * is any text, also with slashes,
+    /// and ? is one character, as in '*.tmp' or 'cache/*'; may be repeated
+    #[arg(long, value_name = "PATTERN", help_heading = TREE_HEADING)]
+    pub exclude: Vec<String>,
+    /// With -r: delete at the destination what the source lacks, except what is excluded
+    #[arg(long, help_heading = TREE_HEADING)]
+    pub delete: bool,
+    /// Do not ask for confirmation of --delete
+    #[arg(long, short, help_heading = TREE_HEADING)]
+    pub yes: bool,
+    /// Print what would be transferred or deleted, and change nothing
+    #[arg(long)]
+    pub dry_run: bool,
 }
 
 impl TreeArgs {
@@ -196,6 +229,8 @@ impl TreeArgs {
             (self.prefix.is_some(), "--prefix"),
             (self.jobs.is_some(), "--jobs"),
             (self.checksum, "--checksum"),
+            (!self.exclude.is_empty(), "--exclude"),
+            (self.delete, "--delete"),
         ];
         let given = given.iter().find(|(given, _)| *given && !self.recursive);
         given.map(|(_, option)| *option)

@@ -4,6 +4,10 @@ use super::{
     ObjectContext,
     perfdata::{self, Perfdata},
     sink::DownloadSink,
+    tree::{
+        mode::{self, FileMode},
+        mtime::ChangeTime,
+    },
 };
 use crate::{
     arguments::{GetArgs, RangeArg},
@@ -18,7 +22,7 @@ use futures::{StreamExt, TryStreamExt, stream::BoxStream};
 use gateway::resolve::{IndirectKind, LogicalObject};
 use model::{ContainerName, ObjectName, Version};
 use serde::Serialize;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// A completed download, for `--json`.
 #[derive(Serialize)]
@@ -42,11 +46,12 @@ pub async fn run(context: &ObjectContext, args: GetArgs) -> anyhow::Result<()> {
     let container = input::container(&args.container)?;
     let object = input::object(&args.object)?;
     let file = args.file.unwrap_or_else(|| "-".into());
-    if file.as_os_str() == "-" && output::stdout_is_terminal() {
+    if file.as_os_str() == "-" && output::stdout_is_terminal() && !args.tree.dry_run {
         return Err(usage!(
             "standard output is a terminal: pass a file name, or redirect the output"
         ));
     }
+    refuse_restored_link(&object, &file)?;
     let mut get = context.client.get_object(&context.account, &container, &object);
     if let Some(version) = args.version {
         get = get.version(Version(version));
@@ -59,7 +64,13 @@ pub async fn run(context: &ObjectContext, args: GetArgs) -> anyhow::Result<()> {
     // Open the object first, so that no file is created for a missing object.
     let opened = get.ranges(ranges.clone()).open().await?;
     let stored = opened.object();
+    if args.tree.dry_run {
+        let text = format!("would download {object} to {}", file.display());
+        return context.report_dry_run((&container, &object), &file, text);
+    }
     let version = stored.entry.version;
+    let stored_mode = FileMode::recorded(&stored.entry, &stored.properties);
+    let changed = ChangeTime::of(&stored.entry, Some(&stored.properties));
     let data = match IndirectKind::of(&stored.entry, &stored.properties) {
         Some(_) if !args.manifest => {
             let names = (&container, &object, args.version.map(Version));
@@ -69,7 +80,20 @@ pub async fn run(context: &ObjectContext, args: GetArgs) -> anyhow::Result<()> {
     };
     let ObjectData { mut blocks, length, size, etag } = data;
 
-    let mut sink = DownloadSink::open(&file).await?;
+    let file_mode = stored_mode.filter(|it| it.is_file());
+    let mut sink = DownloadSink::open(&file, file_mode.map(FileMode::permissions)).await?;
+    if let DownloadSink::File(unfinished, _) = &mut sink {
+        if changed.is_recorded && args.ranges.is_empty() {
+            unfinished.set_modified(changed.at.to_system_time());
+        }
+        let warn =
+            |caveat: &str| context.output.warning(&printable(&format!("{object}: {caveat}")));
+        if stored_mode.is_some_and(FileMode::is_link) {
+            warn("the file holds the target of a symbolic link; only -r restores links");
+        } else if file_mode.is_some_and(FileMode::has_set_id) {
+            warn(mode::SET_ID_DROPPED);
+        }
+    }
     let mut progress = TransferProgress::new(context.output, object.as_str(), length);
     let mut bytes = 0u64;
     while let Some(block) = blocks.next().await {
@@ -101,6 +125,20 @@ pub async fn run(context: &ObjectContext, args: GetArgs) -> anyhow::Result<()> {
         context.output.show_on_stderr(&view)?;
     } else if let Some(perf) = &view.perfdata {
         context.output.note(perfdata::text(perf).trim_end());
+    }
+    Ok(())
+}
+
+/// A link with the object's own name may come from a recursive download, so the bucket's writers chose its target.
+fn refuse_restored_link(object: &ObjectName, file: &Path) -> anyhow::Result<()> {
+    let has_same_name = file.file_name() == Path::new(object.as_str()).file_name();
+    let is_stream = file.as_os_str() == "-"
+        || ["/dev/stdout", "/dev/stderr", "/dev/fd"].iter().any(|it| file.starts_with(it));
+    if has_same_name && file.is_symlink() && !is_stream {
+        return Err(usage!(
+            "{} is a symbolic link; remove it, or pass the file that it points to",
+            printable(&file.to_string_lossy())
+        ));
     }
     Ok(())
 }

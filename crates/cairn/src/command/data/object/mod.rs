@@ -1,27 +1,30 @@
 //! `cairn object`.
 
 mod change_policy;
-mod delete;
+pub(super) mod delete;
+mod exclude;
 mod explain;
-mod get;
+pub(super) mod get;
 mod head;
 mod link;
-mod list;
+pub(super) mod list;
 mod locate;
 mod lock;
 mod maintenance;
 mod make_current;
 mod perfdata;
-mod put;
+pub(super) mod put;
 mod repair;
 mod s3_ids;
 mod set;
 mod sink;
 mod source;
-mod tree;
+pub(super) mod tree;
 mod truncate;
 mod version_id;
-mod view;
+pub(super) mod view;
+
+pub use exclude::Exclusions;
 
 use crate::{
     arguments::{DeleteArgs, ObjectAction, ObjectArgs, ObjectBatchArgs, ObjectCommand},
@@ -33,14 +36,14 @@ use client::Client;
 use gateway::resolve::{self, IndirectKind, LogicalObject, ResolveError};
 use model::{AccountName, ContainerName, ErrorKind, Object, ObjectName, Subject, Version};
 use s3_ids::S3Ids;
-use std::{ffi::OsStr, time::Duration};
+use std::{ffi::OsStr, path::Path, time::Duration};
 use view::ObjectView;
 
 /// The client, account and output that the object commands share.
-struct ObjectContext {
-    client: Client,
-    account: AccountName,
-    output: Output,
+pub(super) struct ObjectContext {
+    pub(super) client: Client,
+    pub(super) account: AccountName,
+    pub(super) output: Output,
 }
 
 pub async fn run(command: ObjectCommand, output: Output) -> anyhow::Result<Exit> {
@@ -167,6 +170,14 @@ impl ObjectContext {
         Ok(bucket)
     }
 
+    /// Fails if a bucket is known to be missing. A key may lack the right to ask, and still upload.
+    async fn require_container(&self, container: &ContainerName) -> anyhow::Result<()> {
+        match self.client.show_container(&self.account, container).await {
+            Err(error @ client::Error::NoSuchContainer(_)) => Err(error.into()),
+            _ => Ok(()),
+        }
+    }
+
     /// Fetches the metadata of the given version of an object, or of its current version.
     async fn fetch_metadata(
         &self,
@@ -252,6 +263,23 @@ impl ObjectContext {
             ),
         };
         Err(model::Error::new(ErrorKind::Conflict, Subject::Object, message).into())
+    }
+
+    /// Reports the transfer of one file that `--dry-run` leaves undone.
+    fn report_dry_run(
+        &self,
+        (container, object): (&ContainerName, &ObjectName),
+        file: &Path,
+        text: String,
+    ) -> anyhow::Result<()> {
+        let view = serde_json::json!({
+            "account": self.account.as_str(),
+            "container": container.as_str(),
+            "object": object.as_str(),
+            "file": file.display().to_string(),
+            "dry_run": true,
+        });
+        Ok(self.output.show(&view, |_| printable(&text))?)
     }
 
     /// Reports how an object was changed; with `--json`, prints the updated object.

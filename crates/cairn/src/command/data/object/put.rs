@@ -4,6 +4,7 @@ use super::{
     ObjectContext,
     perfdata::{self, Perfdata},
     source,
+    tree::mode::{self, FileMode},
 };
 use crate::{
     arguments::PutArgs,
@@ -37,7 +38,7 @@ struct UploadView<'a> {
 pub async fn run(context: &ObjectContext, args: PutArgs) -> anyhow::Result<()> {
     let container = input::container(&args.container)?;
     let object = input::object(&args.object)?;
-    let properties = input::properties(&args.properties)?;
+    let mut properties = input::properties(&args.properties)?;
     let policy: Option<PolicyName> = args.policy.map(|p| p.parse()).transpose()?;
     let delete_at = match args.delete_at {
         Some(at) => Some(timestamp::parse_future(
@@ -57,7 +58,21 @@ pub async fn run(context: &ObjectContext, args: PutArgs) -> anyhow::Result<()> {
     if args.append {
         context.require_own_data(&container, &object, None).await?;
     }
-    let source = source::open(&file, context.output).await?;
+    let (source, metadata) = source::open(&file, context.output).await?;
+    if args.tree.dry_run {
+        if !args.create_bucket {
+            context.require_container(&container).await?;
+        }
+        let text = format!("would store {} as {object} in {container}", file.display());
+        return context.report_dry_run((&container, &object), &file, text);
+    }
+    // Without its mode, a private file would come back readable by everybody.
+    if let Some(file_mode) = metadata.as_ref().map(FileMode::of)
+        && !file_mode.is_usual()
+        && !args.append
+    {
+        properties.entry(mode::PROPERTY.to_owned()).or_insert_with(|| file_mode.to_property());
+    }
 
     let (client, account) = (&context.client, &context.account);
     let put = match args.append {

@@ -1,14 +1,15 @@
 //! The destination of a download. A file gets its final name only once it is complete.
 
-use crate::failure::usage;
+use crate::{failure::usage, output};
 use anyhow::Context;
 use client::types::UnfinishedFile;
 use std::{
     io,
+    os::unix::fs::{FileTypeExt, MetadataExt},
     path::{Path, PathBuf},
 };
 use tokio::{
-    fs::{File, OpenOptions},
+    fs::File,
     io::{AsyncWriteExt, Stdout},
 };
 
@@ -16,32 +17,27 @@ use tokio::{
 pub enum DownloadSink {
     /// Standard output.
     Stdout(Stdout),
-    /// An existing device or pipe, written directly.
+    /// A device, a pipe or an open descriptor, written directly.
     Special(File),
     /// A temporary file, and the path that it will be renamed to.
     File(UnfinishedFile, PathBuf),
 }
 
 impl DownloadSink {
-    /// Standard output for `-`, else the file of this name.
-    pub async fn open(path: &Path) -> anyhow::Result<Self> {
-        if path.as_os_str() == "-" {
+    /// Standard output for `-` and for its other names, else the file of this name. `new_mode` applies to a file
+    /// that replaces none.
+    pub async fn open(path: &Path, new_mode: Option<u32>) -> anyhow::Result<Self> {
+        if path.as_os_str() == "-" || names_stdout(path) {
             return Ok(Self::Stdout(tokio::io::stdout()));
         }
-        let context = || format!("cannot write {}", path.display());
-        match tokio::fs::metadata(path).await {
-            Ok(metadata) if metadata.is_dir() => {
-                return Err(usage!("{} is a directory; pass a file name", path.display()));
-            }
-            Ok(metadata) if !metadata.is_file() => {
-                let file = OpenOptions::new().write(true).open(path).await.with_context(context)?;
-                return Ok(Self::Special(file));
-            }
-            Ok(_) => {}
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(error) => return Err(error).with_context(context),
+        if path.is_dir() {
+            return Err(usage!("{} is a directory; pass a file name", path.display()));
         }
-        let file = UnfinishedFile::beside(path).await.with_context(context)?;
+        let context = || format!("cannot write {}", path.display());
+        if let Some(file) = UnfinishedFile::open_in_place(path).await.with_context(context)? {
+            return Ok(Self::Special(file));
+        }
+        let file = UnfinishedFile::beside_with_mode(path, new_mode).await.with_context(context)?;
         Ok(Self::File(file, path.to_path_buf()))
     }
 
@@ -72,6 +68,16 @@ impl DownloadSink {
     }
 }
 
+/// Whether a path is the same file as standard output.
+fn names_stdout(path: &Path) -> bool {
+    let (Ok(file), Ok(stdout)) = (path.metadata(), rustix::fs::fstat(io::stdout())) else {
+        return false;
+    };
+    // Unrelated output may go to `/dev/null` too.
+    let is_shared_device = file.file_type().is_char_device() && !output::stdout_is_terminal();
+    !is_shared_device && (file.dev(), file.ino()) == (stdout.st_dev, stdout.st_ino)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -90,14 +96,14 @@ mod tests {
         let path = dir.path().join("out");
         std::fs::write(&path, "before").unwrap();
 
-        let mut sink = DownloadSink::open(&path).await.unwrap();
+        let mut sink = DownloadSink::open(&path, None).await.unwrap();
         sink.write(b"half").await.unwrap();
         assert_eq!(names(dir.path()).len(), 2);
         drop(sink);
         assert_eq!(names(dir.path()), ["out"], "an unfinished file is removed");
         assert_eq!(std::fs::read(&path).unwrap(), b"before");
 
-        let mut sink = DownloadSink::open(&path).await.unwrap();
+        let mut sink = DownloadSink::open(&path, None).await.unwrap();
         sink.write(b"whole").await.unwrap();
         sink.finish().await.unwrap();
         assert_eq!(names(dir.path()), ["out"]);
@@ -110,17 +116,17 @@ mod tests {
         let (target, link) = (dir.path().join("target"), dir.path().join("link"));
         std::fs::write(&target, "before").unwrap();
         std::os::unix::fs::symlink("target", &link).unwrap();
-        let mut sink = DownloadSink::open(&link).await.unwrap();
+        let mut sink = DownloadSink::open(&link, None).await.unwrap();
         sink.write(b"after").await.unwrap();
         sink.finish().await.unwrap();
         assert!(std::fs::symlink_metadata(&link).unwrap().is_symlink());
         assert_eq!(std::fs::read(&target).unwrap(), b"after");
 
         assert!(matches!(
-            DownloadSink::open(Path::new("/dev/null")).await.unwrap(),
+            DownloadSink::open(Path::new("/dev/null"), None).await.unwrap(),
             DownloadSink::Special(_)
         ));
-        assert!(DownloadSink::open(dir.path()).await.is_err());
-        assert!(DownloadSink::open(&dir.path().join("no/such/dir")).await.is_err());
+        assert!(DownloadSink::open(dir.path(), None).await.is_err());
+        assert!(DownloadSink::open(&dir.path().join("no/such/dir"), None).await.is_err());
     }
 }

@@ -5,7 +5,7 @@ use rustix::fs::Timespec;
 use std::{
     fs::Metadata,
     os::unix::fs::MetadataExt,
-    time::{SystemTime, UNIX_EPOCH},
+    time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
 /// The property that holds the mtime. Tools for Swift (rclone, `swift upload`) use the same one.
@@ -22,13 +22,18 @@ const AHEAD_NANOS: i128 = 24 * 3600 * NANOS_PER_SECOND;
 const NANOS_PER_SECOND: i128 = 1_000_000_000;
 
 /// Nanoseconds since 1970.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Mtime(i128);
 
 impl Mtime {
     /// A file's mtime.
     pub fn of(metadata: &Metadata) -> Self {
         Self(i128::from(metadata.mtime()) * NANOS_PER_SECOND + i128::from(metadata.mtime_nsec()))
+    }
+
+    /// When a file's data, mode or times were last changed.
+    pub fn of_status_change(metadata: &Metadata) -> Self {
+        Self(i128::from(metadata.ctime()) * NANOS_PER_SECOND + i128::from(metadata.ctime_nsec()))
     }
 
     /// The time that a file gets when it is written to now.
@@ -71,7 +76,19 @@ impl Mtime {
         Some(Self(if negative { -nanos } else { nanos }))
     }
 
-    /// Converts to the form that `futimens` accepts.
+    /// The same time; 1970 if it is out of range.
+    pub fn to_system_time(self) -> SystemTime {
+        let Timespec { tv_sec, tv_nsec } = self.to_timespec();
+        let seconds = Duration::from_secs(tv_sec.unsigned_abs());
+        let whole = match tv_sec < 0 {
+            true => UNIX_EPOCH.checked_sub(seconds),
+            false => UNIX_EPOCH.checked_add(seconds),
+        };
+        let nanos = Duration::from_nanos(tv_nsec.unsigned_abs());
+        whole.and_then(|whole| whole.checked_add(nanos)).unwrap_or(UNIX_EPOCH)
+    }
+
+    /// Converts to the form that `utimensat` accepts.
     pub fn to_timespec(self) -> Timespec {
         // The seconds of every time that was read from a file or a property fit in an `i64`.
         let seconds = i64::try_from(self.0.div_euclid(NANOS_PER_SECOND)).unwrap_or(i64::MAX);
@@ -124,6 +141,7 @@ mod tests {
         }
         let before = Mtime(-1).to_timespec();
         assert_eq!((before.tv_sec, before.tv_nsec), (-1, 999_999_999));
+        assert_eq!(Mtime(-1).to_system_time(), UNIX_EPOCH - Duration::from_nanos(1));
     }
 
     #[test]

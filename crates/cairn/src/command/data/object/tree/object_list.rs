@@ -1,7 +1,7 @@
 //! The objects of a container in the order of their names, page by page.
 
 use client::{Client, Error};
-use model::{AccountName, ContainerName, ListedName, ObjectEntry, Version};
+use model::{AccountName, ContainerName, ErrorKind, ListedName, ObjectEntry, Version};
 use std::collections::VecDeque;
 
 /// The maximum page size to request.
@@ -15,6 +15,9 @@ pub struct ObjectCursor {
     prefix: String,
     page: VecDeque<ObjectEntry>,
     next: NextPage,
+    /// Properties need the right to read every object with the prefix. After a denial, the entries have none.
+    with_properties: bool,
+    may_be_missing: bool,
 }
 
 /// Where the next page begins.
@@ -42,7 +45,14 @@ impl ObjectCursor {
             prefix: prefix.to_owned(),
             page: VecDeque::new(),
             next: NextPage::After(String::new()),
+            with_properties: true,
+            may_be_missing: false,
         }
+    }
+
+    /// Sets whether a missing container counts as empty.
+    pub fn may_be_missing(self, may_be_missing: bool) -> Self {
+        Self { may_be_missing, ..self }
     }
 
     pub async fn next(&mut self) -> Result<Option<ObjectEntry>, Error> {
@@ -50,17 +60,21 @@ impl ObjectCursor {
         Ok(self.page.pop_front())
     }
 
-    /// Finds an object by name. Call it with ascending names. It skips the entries in between, so a few names
-    /// among many objects cost one page each.
+    /// Finds an object by name. Call it with ascending names.
     pub async fn find(&mut self, name: &str) -> Result<Option<ObjectEntry>, Error> {
+        let is_found = self.seek(name).await?.is_some_and(|entry| entry.name.as_str() == name);
+        Ok(if is_found { self.page.pop_front() } else { None })
+    }
+
+    /// Moves to the first object whose name is not less than `name`. It skips the entries in between, so a few names
+    /// among many objects cost one page each.
+    pub async fn seek(&mut self, name: &str) -> Result<Option<&ObjectEntry>, Error> {
         loop {
             while self.page.front().is_some_and(|entry| entry.name.as_str() < name) {
                 self.page.pop_front();
             }
-            match self.page.front() {
-                Some(entry) if entry.name.as_str() == name => return Ok(self.page.pop_front()),
-                Some(_) => return Ok(None),
-                None => {}
+            if !self.page.is_empty() {
+                return Ok(self.page.front());
             }
             let start = just_before(name);
             match &self.next {
@@ -75,19 +89,27 @@ impl ObjectCursor {
         }
     }
 
-    /// Fetches the next page. Returns `false` at the end of the listing.
+    /// Requests the next page, which may turn out empty. Returns `false` at the end of the listing.
     async fn fetch_page(&mut self) -> Result<bool, Error> {
         let mut page = self.client.list_objects(&self.account, &self.container);
-        page = page.prefix(&self.prefix).limit(MAX_PAGE_SIZE).properties(true);
-        page = match std::mem::replace(&mut self.next, NextPage::End) {
-            NextPage::After(marker) => page.marker(marker),
-            NextPage::At(next) => page.resume(next),
+        page = page.prefix(&self.prefix).limit(MAX_PAGE_SIZE).properties(self.with_properties);
+        page = match &self.next {
+            NextPage::After(marker) => page.marker(marker.clone()),
+            NextPage::At(next) => page.resume(next.clone()),
             NextPage::End => return Ok(false),
         };
-        let page = page.await?;
-        if let Some(next) = page.next {
-            self.next = NextPage::At(next);
-        }
+        let page = match page.await {
+            Err(error) if self.with_properties && error.kind() == ErrorKind::Denied => {
+                self.with_properties = false;
+                return Ok(true);
+            }
+            Err(Error::NoSuchContainer(_) | Error::NoSuchAccount(_)) if self.may_be_missing => {
+                self.next = NextPage::End;
+                return Ok(false);
+            }
+            page => page?,
+        };
+        self.next = page.next.map_or(NextPage::End, NextPage::At);
         self.page.extend(page.items.into_iter().filter_map(|item| match item {
             ListedName::Entry(entry) => Some(entry),
             ListedName::Prefix(_) => None,

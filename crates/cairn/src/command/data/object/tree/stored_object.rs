@@ -1,38 +1,58 @@
 //! The stored object that a file is compared with.
 
-use super::mtime::ChangeTime;
-use client::Client;
-use gateway::resolve::{IndirectKind, LogicalObject, ResolveError};
-use model::{AccountName, ContainerName, Hash, ObjectEntry};
+use super::{Tree, mode::FileMode, mtime::ChangeTime};
+use client::Error;
+use gateway::resolve::{IndirectKind, LogicalObject};
+use model::{Hash, ObjectEntry, Version};
 
-/// The size, hash and time of an object's data. Manifests and symlinks are resolved.
+/// The size, hash, time and mode of an object's data. Manifests and Swift's symlinks are resolved.
 pub struct StoredObject {
+    pub version: Version,
     /// The size in bytes; unknown for the largest Swift large objects.
     pub size: Option<u64>,
     /// The BLAKE3 hash of the data, if known.
     pub hash: Option<Hash>,
     /// When the data was last changed.
     pub changed: ChangeTime,
+    /// The mode that the writer recorded.
+    pub mode: Option<FileMode>,
+    /// Whether the caller may read the properties. If not, no recorded mode or time is known.
+    pub has_properties: bool,
     /// Where to read the data, if it is in other objects.
     pub referenced: Option<LogicalObject>,
 }
 
 impl StoredObject {
-    /// Resolves an entry of a listing that includes properties.
-    pub async fn find(
-        client: &Client,
-        (account, container): (&AccountName, &ContainerName),
-        entry: &ObjectEntry,
-        will_read: bool,
-    ) -> Result<Self, ResolveError> {
-        let properties = entry.properties.as_ref();
-        if properties.and_then(|properties| IndirectKind::of(entry, properties)).is_none() {
-            let changed = ChangeTime::of(entry, properties);
-            let (size, hash) = (Some(entry.size), entry.hash);
-            return Ok(Self { size, hash, changed, referenced: None });
+    /// Resolves an entry of a listing, and fetches its properties if the listing has none.
+    pub async fn find(tree: &Tree, listed: &ObjectEntry, will_read: bool) -> anyhow::Result<Self> {
+        let mut shown = None;
+        if listed.properties.is_none() {
+            match tree.client.show_object(&tree.account, &tree.container, &listed.name).await {
+                Err(Error::Denied(_)) if !will_read => {}
+                result => shown = Some(result?),
+            }
         }
-        let names = (account, container, &entry.name);
-        let mut logical_object = LogicalObject::find(client, names, None, will_read).await?;
+        let (entry, properties) = match &shown {
+            Some(object) => (&object.entry, Some(&object.properties)),
+            None => (listed, listed.properties.as_ref()),
+        };
+        if properties.and_then(|properties| IndirectKind::of(entry, properties)).is_some() {
+            return Self::resolve(tree, entry, will_read).await;
+        }
+        Ok(Self {
+            version: entry.version,
+            size: Some(entry.size),
+            hash: entry.hash,
+            changed: ChangeTime::of(entry, properties),
+            mode: properties.and_then(|properties| FileMode::recorded(entry, properties)),
+            has_properties: properties.is_some(),
+            referenced: None,
+        })
+    }
+
+    async fn resolve(tree: &Tree, entry: &ObjectEntry, will_read: bool) -> anyhow::Result<Self> {
+        let names = (&tree.account, &tree.container, &entry.name);
+        let mut logical_object = LogicalObject::find(&tree.client, names, None, will_read).await?;
         let object = &mut logical_object.object;
         let is_newer = logical_object.modified > object.entry.modified;
         object.entry.modified = object.entry.modified.max(logical_object.modified);
@@ -43,6 +63,20 @@ impl StoredObject {
             changed.is_reliable = !(is_newer && changed.is_recorded);
         }
         let hash = object.entry.hash.filter(|_| logical_object.is_plain);
-        Ok(Self { size: logical_object.size, hash, changed, referenced: Some(logical_object) })
+        let mode = FileMode::recorded(&object.entry, &object.properties);
+        Ok(Self {
+            version: entry.version,
+            size: logical_object.size,
+            hash,
+            changed,
+            mode: mode.filter(|mode| mode.is_file()),
+            has_properties: true,
+            referenced: Some(logical_object),
+        })
+    }
+
+    /// Whether the object's data is the target of a symbolic link.
+    pub fn is_link(&self) -> bool {
+        self.mode.is_some_and(FileMode::is_link)
     }
 }
