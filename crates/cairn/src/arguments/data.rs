@@ -440,7 +440,7 @@ pub struct SnapshotArgs {
 }
 
 /// The range and order of a listing.
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 pub struct ListArgs {
     /// List only names that start with this prefix
     #[arg(long, value_name = "TEXT")]

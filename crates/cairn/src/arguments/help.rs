@@ -5,7 +5,8 @@
 const MIN_WRAPPED_LINE_LEN: usize = 80;
 
 /// The headings of `cairn --help`, with their commands.
-pub(super) const GROUPS: [(&str, &[&str]); 7] = [
+pub(super) const GROUPS: [(&str, &[&str]); 8] = [
+    ("Files", &["ls", "cp", "mv", "rm", "find"]),
     ("Check", &["status"]),
     ("Run", &["server", "meta", "chunk", "gateway", "ready"]),
     ("Data", &["bucket", "object", "account", "storage-policy", "import", "replication", "remote"]),

@@ -7,6 +7,7 @@ mod bare_numbers;
 mod daemon;
 mod data;
 mod details;
+mod files;
 mod help;
 mod iam;
 mod import;
@@ -40,6 +41,7 @@ pub use data::{
     ContainerRemoval, ContainerSettings, ListArgs, PublicAcls, RewindArgs, SetPropertiesArgs,
     SnapshotArgs, UnsetPropertiesArgs,
 };
+pub use files::{CpArgs, FileCommand, FindArgs, LsArgs, MvArgs, RmArgs};
 pub use help::with_help_layout;
 pub use iam::{
     AccountFilter, AttachmentArgs, CheckArgs, GroupAction, IamAction, IamCommand, IdentityArg,
@@ -73,7 +75,7 @@ pub use s3_url::parse_with_urls;
 pub use s3_url::{BucketNames, NoBuckets, UrlLine, refuse_urls_as_paths};
 pub use server_summary::with_server_summary;
 pub use status::StatusCommand;
-pub use transfer::{GetArgs, PutArgs, RangeArg};
+pub use transfer::{GetArgs, PutArgs, RangeArg, TreeArgs};
 pub use user::{ConsoleCommand, UserAccess, UserAction, UserCommand, UserKeyArgs, UserSelector};
 
 use crate::config::{LogFlags, TimeSpan};
@@ -98,8 +100,9 @@ const AFTER_HELP: &str = "\
 Quick start:
   cairn server                 (run the rest in another terminal)
   cairn bucket create photos
-  cairn object put s3://photos/cat.jpg ./cat.jpg
-  cairn object get s3://photos/cat.jpg ./copy.jpg
+  cairn cp ./cat.jpg s3://photos/
+  cairn ls s3://photos
+  cairn cp s3://photos/cat.jpg ./copy.jpg
   cairn key create --bucket photos
   cairn status
 
@@ -139,6 +142,8 @@ pub struct TraceArgs {
 /// Commands.
 #[derive(Debug, Subcommand)]
 pub enum Command {
+    #[command(flatten)]
+    Files(FileCommand),
     /// Show whether the data is safe, and what to do if not
     Status(StatusCommand),
     /// Run metadata, storage and gateway in one process
@@ -158,7 +163,7 @@ pub enum Command {
     /// Manage buckets
     #[command(name = "bucket", visible_alias = "container")]
     Container(ContainerCommand),
-    /// Upload, download, list and delete objects
+    /// Manage objects, with their versions, properties and locks
     Object(ObjectCommand),
     /// Copy buckets and users from MinIO, S3 or Swift
     Import(Box<ImportArgs>),

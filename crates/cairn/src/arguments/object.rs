@@ -337,7 +337,7 @@ pub enum TrustLevel {
 }
 
 /// `cairn object list`.
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 pub struct ObjectListArgs {
     /// Bucket name
     #[arg(value_name = "BUCKET")]
@@ -368,7 +368,7 @@ pub struct ObjectListArgs {
 }
 
 /// `cairn object delete`.
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 pub struct DeleteArgs {
     /// Bucket name
     #[arg(value_name = "BUCKET")]

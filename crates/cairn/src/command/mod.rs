@@ -28,12 +28,13 @@ use crate::{
 use admin::{cluster, garbage, host, join, member, moves, policy, redundancy, volume, worker};
 use auth::{console, iam, key, secret, user};
 use clap::CommandFactory;
-use data::{account, container, object};
+use data::{account, container, files, object};
 use recovery::{backup, restore};
 
 /// Runs any command other than a daemon.
 pub async fn run(command: Command, output: Output) -> anyhow::Result<Exit> {
     match command {
+        Command::Files(command) => return Box::pin(files::run(command, output)).await,
         Command::Status(command) => return admin::status::run(command, output).await,
         Command::Account(command) => return account::run(command, output).await,
         Command::Container(command) => return container::run(command, output).await,

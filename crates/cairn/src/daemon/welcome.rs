@@ -153,8 +153,8 @@ impl ReadyReport {
             }
             text.push_str(
                 "  cairn bucket create photos\n  \
-                 cairn object put s3://photos/cat.jpg ./cat.jpg\n  \
-                 cairn object list s3://photos\n  \
+                 cairn cp ./cat.jpg s3://photos/\n  \
+                 cairn ls s3://photos\n  \
                  cairn status\n",
             );
         }

@@ -1,6 +1,7 @@
-//! The commands that work on stored data: accounts, containers and objects.
+//! The commands that work on stored data: accounts, containers and objects, and the verbs for files.
 
 pub mod account;
 pub mod container;
+pub mod files;
 pub mod object;
 mod stale_counts;

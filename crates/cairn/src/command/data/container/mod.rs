@@ -191,7 +191,7 @@ async fn show(
     Ok(output.show(&view, ContainerView::text)?)
 }
 
-async fn list(
+pub(super) async fn list(
     client: &Client,
     account: &AccountName,
     args: &ListArgs,

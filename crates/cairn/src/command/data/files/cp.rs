@@ -1,0 +1,135 @@
+//! `cairn cp`.
+
+use super::{
+    between::{Operation, StoreTransfer},
+    folder, local,
+    location::{Location, ObjectUrl, Operands},
+    report::{FolderReport, Verb},
+    rm,
+};
+use crate::{
+    arguments::CpArgs,
+    command::{
+        common::{batch::BatchResults, confirm},
+        data::object::{Exclusions, ObjectContext},
+    },
+    failure::{Exit, usage},
+};
+use futures::TryStreamExt;
+use model::ObjectName;
+
+pub async fn run(context: &ObjectContext, args: &CpArgs) -> anyhow::Result<Exit> {
+    let operands = Operands::parse(&args.paths)?;
+    let transfer =
+        StoreTransfer { context, operation: Operation::Copy, dry_run: args.selection.dry_run };
+    if args.selection.recursive {
+        Box::pin(copy_folder(&transfer, operands.only_source()?, &operands.target, args)).await?;
+        return Ok(Exit::Ok);
+    }
+    let pairs = operands.pairs()?;
+    let is_local = |location: &Location| matches!(location, Location::Local(_));
+    if let Some((source, target)) = pairs.iter().find(|(from, to)| is_local(from) && is_local(to)) {
+        return Err(no_url(source, target));
+    }
+    let mut batch = BatchResults::new(context.output, pairs.len());
+    for (source, target) in &pairs {
+        batch.record(match (*source, target) {
+            (Location::Url(from), Location::Url(to)) => Box::pin(transfer.object(from, to)).await,
+            (Location::Local(file), Location::Url(to)) => {
+                local::upload(context, file, to, args).await
+            }
+            (Location::Url(from), Location::Local(file)) => {
+                local::create_folder(&operands.target, args)?;
+                local::download(context, from, file, args).await
+            }
+            (Location::Local(_), Location::Local(_)) => Err(no_url(source, target)),
+        })?;
+    }
+    Ok(batch.exit())
+}
+
+fn no_url(source: &Location, target: &Location) -> anyhow::Error {
+    usage!("{source} and {target} are both local: write one of them as s3://BUCKET/KEY")
+}
+
+async fn copy_folder(
+    transfer: &StoreTransfer<'_>,
+    source: &Location,
+    target: &Location,
+    args: &CpArgs,
+) -> anyhow::Result<()> {
+    let context = transfer.context;
+    if source.is_stream() || target.is_stream() {
+        return Err(usage!("- stands for one file: leave out -r"));
+    }
+    let (from, to) = match (source, target) {
+        (Location::Url(from), Location::Url(to)) => (from.to_folder(), to.to_folder()),
+        (Location::Local(path), Location::Url(to)) => {
+            return local::upload(context, path, &to.to_folder(), args).await;
+        }
+        (Location::Url(from), Location::Local(path)) => {
+            return local::download(context, &from.to_folder(), path, args).await;
+        }
+        (Location::Local(_), Location::Local(_)) => return Err(no_url(source, target)),
+    };
+    if args.delete && to.contains(&from) {
+        return Err(usage!("--delete would delete the source {from}, which is within {to}"));
+    }
+    let exclusions = Exclusions::new(&args.selection.exclude)?;
+    // This fails if any object fails or none is listed, so that nothing is deleted then.
+    transfer.folder((&from, &to), &exclusions, args.jobs.count).await?;
+    if args.delete {
+        let surplus = surplus(context, (&from, &to), &exclusions).await?;
+        delete_surplus(context, &to, &surplus, args).await?;
+    }
+    Ok(())
+}
+
+/// The names and sizes of the objects in `to` whose names `from` lacks.
+async fn surplus(
+    context: &ObjectContext,
+    (from, to): (&ObjectUrl, &ObjectUrl),
+    exclusions: &Exclusions,
+) -> anyhow::Result<Vec<(ObjectName, u64)>> {
+    let mut sources = folder::listing(context, from).entries();
+    let mut source = sources.try_next().await?;
+    if source.is_none() {
+        return Err(folder::nothing_matches(from));
+    }
+    let mut surplus = Vec::new();
+    let mut targets = folder::listing(context, to).entries();
+    while let Some(target) = targets.try_next().await? {
+        let name = to.relative(&target.name);
+        while source.as_ref().is_some_and(|entry| from.relative(&entry.name) < name) {
+            source = sources.try_next().await?;
+        }
+        let has_source = source.as_ref().is_some_and(|entry| from.relative(&entry.name) == name);
+        if !has_source && !name.is_empty() && !exclusions.excludes(name) {
+            surplus.push((target.name.clone(), folder::size_of_entry(&target)));
+        }
+    }
+    Ok(surplus)
+}
+
+async fn delete_surplus(
+    context: &ObjectContext,
+    url: &ObjectUrl,
+    surplus: &[(ObjectName, u64)],
+    args: &CpArgs,
+) -> anyhow::Result<()> {
+    let dry_run = args.selection.dry_run;
+    if !dry_run && !surplus.is_empty() {
+        let bytes = surplus.iter().map(|(_, bytes)| bytes).sum();
+        let warning = rm::warning(url, surplus.len() as u64, bytes);
+        confirm::require(warning, args.yes, context.output).await?;
+    }
+    let mut report = FolderReport::new(Verb::Delete, dry_run, context.output);
+    let deletion = async {
+        for page in surplus.chunks(folder::PAGE_SIZE) {
+            rm::delete_page(context, url, page, &mut report).await?;
+        }
+        anyhow::Ok(())
+    };
+    let ending = deletion.await;
+    report.finish(ending)
+}

@@ -1,0 +1,76 @@
+//! Lists the objects of a folder, and explains what is missing.
+
+use super::location::ObjectUrl;
+use crate::command::{
+    common::missing,
+    data::object::{Exclusions, ObjectContext},
+};
+use client::{Error, ListObjects};
+use futures::{Stream, StreamExt, TryStreamExt};
+use gateway::resolve;
+use model::{ObjectEntry, ObjectName, Subject};
+use std::ffi::OsStr;
+
+/// The most objects in a page, which is also the most that one request deletes.
+pub const PAGE_SIZE: usize = 1000;
+
+/// A listing of the names that begin with the URL's key.
+pub fn listing(context: &ObjectContext, url: &ObjectUrl) -> ListObjects {
+    context.client.list_objects(&context.account, &url.bucket).prefix(&url.key)
+}
+
+/// The entries of a folder's listing that are not excluded, as they arrive. A page may be empty.
+pub fn pages(
+    listing: ListObjects,
+    folder: &ObjectUrl,
+    exclusions: &Exclusions,
+) -> impl Stream<Item = Result<Vec<ObjectEntry>, Error>> + Unpin {
+    listing.entries().ready_chunks(PAGE_SIZE).map(move |entries| {
+        let mut entries = entries.into_iter().collect::<Result<Vec<_>, Error>>()?;
+        entries.retain(|entry| !exclusions.excludes(folder.relative(&entry.name)));
+        Ok(entries)
+    })
+}
+
+pub async fn first_name(listing: ListObjects) -> Result<Option<ObjectName>, Error> {
+    let first = listing.limit(1).entries().try_next().await?;
+    Ok(first.map(|entry| entry.name))
+}
+
+/// The size that users see.
+pub fn size_of_entry(entry: &ObjectEntry) -> u64 {
+    resolve::logical_entry(entry).0.size
+}
+
+pub fn nothing_matches(url: &ObjectUrl) -> anyhow::Error {
+    model::Error::not_found(Subject::Object, format!("no object matches {url}")).into()
+}
+
+/// Says of a missing bucket what to do, and of a missing object whether a folder has its name.
+pub async fn explain(
+    context: &ObjectContext,
+    url: &ObjectUrl,
+    error: anyhow::Error,
+) -> anyhow::Error {
+    if let Some(Error::NoSuchObject(_)) = error.downcast_ref()
+        && !url.is_folder()
+        && let Ok(Some(_)) = first_name(listing(context, &url.to_folder())).await
+    {
+        let message = format!("{url} is a folder, and no object: add -r");
+        return model::Error::not_found(Subject::Object, message).into();
+    }
+    let bucket = OsStr::new(url.bucket.as_str());
+    missing::name_container(error, &context.client, &context.account, bucket).await
+}
+
+/// Awaits work on one URL, and [explains](explain) its error.
+pub async fn explained<T>(
+    context: &ObjectContext,
+    url: &ObjectUrl,
+    work: impl Future<Output = anyhow::Result<T>>,
+) -> anyhow::Result<T> {
+    match work.await {
+        Ok(value) => Ok(value),
+        Err(error) => Err(explain(context, url, error).await),
+    }
+}

@@ -1,0 +1,47 @@
+//! `cairn mv`.
+
+use super::{
+    between::{Operation, StoreTransfer},
+    location::{Location, ObjectUrl, Operands},
+};
+use crate::{
+    arguments::MvArgs,
+    command::{
+        common::batch::BatchResults,
+        data::object::{Exclusions, ObjectContext},
+    },
+    failure::{Exit, usage},
+};
+
+pub async fn run(context: &ObjectContext, args: &MvArgs) -> anyhow::Result<Exit> {
+    let operands = Operands::parse(&args.paths)?;
+    let target = url_of(&operands.target)?;
+    for source in &operands.sources {
+        url_of(source)?;
+    }
+    let operation = Operation::Move { overwrite: args.overwrite };
+    let transfer = StoreTransfer { context, operation, dry_run: args.selection.dry_run };
+    if args.selection.recursive {
+        let (from, to) = (url_of(operands.only_source()?)?.to_folder(), target.to_folder());
+        let exclusions = Exclusions::new(&args.selection.exclude)?;
+        transfer.folder((&from, &to), &exclusions, args.jobs.count).await?;
+        return Ok(Exit::Ok);
+    }
+    let pairs = operands.pairs()?;
+    let mut batch = BatchResults::new(context.output, pairs.len());
+    for (source, target) in &pairs {
+        batch.record(transfer.object(url_of(source)?, url_of(target)?).await)?;
+    }
+    Ok(batch.exit())
+}
+
+/// A local file cannot be deleted on the condition that it is unchanged, so only objects are moved.
+fn url_of(location: &Location) -> anyhow::Result<&ObjectUrl> {
+    match location {
+        Location::Url(url) => Ok(url),
+        Location::Local(_) => Err(usage!(
+            "{location} is a local path, and mv moves only within the store: copy with `cairn cp \
+             SOURCE TARGET`, and then delete the source with rm or `cairn rm URL`"
+        )),
+    }
+}
