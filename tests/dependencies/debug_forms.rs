@@ -14,7 +14,7 @@ const DURATIONS: &str = "CALL_TIMEOUT COPY_TIMEOUT QUEUE_TIMEOUT REQUEST_TIMEOUT
 
 /// The files in which `{:?}` takes a text or a duration as its argument, or whose debug forms are only compared,
 /// hashed, or single words.
-const EXEMPT_FILES: &str = "cairn/src/command/auth/iam/check.rs cairn/src/command/data/object/tree/upload.rs \
+const EXEMPT_FILES: &str = "cairn/src/command/auth/iam/check.rs \
     cairn/src/manual cairn/src/minio/variables.rs \
     chunk/src/volume/startup.rs client/src/credentials.rs \
     client/src/rpc/metadata.rs console/src/reply.rs import/src/settings.rs \

@@ -43,7 +43,7 @@ impl Uploader {
         let properties = input::properties(&args.properties)?;
         if properties.contains_key(mtime::PROPERTY) {
             return Err(usage!(
-                "with -r the property {:?} holds each file's time",
+                "with -r the property \"{}\" holds each file's time",
                 mtime::PROPERTY
             ));
         }
