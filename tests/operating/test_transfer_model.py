@@ -102,6 +102,9 @@ def draw_exclusions(draw: random.Random) -> tuple[list[str], Callable[[str], boo
     patterns = draw.sample(PATTERNS, draw.choice([0, 0, 1, 2]))
 
     def excludes(name: str) -> bool:
+        directories = [name[:end] for end, character in enumerate(name) if character == "/"]
+        if any(fnmatchcase(directory, it) for directory in directories for it in patterns):
+            return True
         return any(fnmatchcase(name, it) for it in patterns if it.endswith("*") or not name.endswith("/"))
 
     return [f"--exclude={pattern}" for pattern in patterns], excludes
@@ -128,7 +131,7 @@ def test_transfers_agree_with_the_model(store: Store, tmp_path: Path, seed: int)
             change(draw, source, outside)
         options, excludes = draw_exclusions(draw)
         delete = draw.random() < 0.6
-        options += ["--delete"] * delete + draw.choice([[], ["--checksum"], ["--jobs=1"], ["--encrypt"]])
+        options += ["--delete", "--yes"] * delete + draw.choice([[], ["--checksum"], ["--jobs=1"], ["--encrypt"]])
         code = upload(read_tree(source), objects, excludes, delete, may_delete=key != "uploader")
         before = operator.rows("list", bucket, "--versions", "--properties")
         writer.run("put", "-r", url, source, *options, "--dry-run", code=0 if code == DENIED else code)
@@ -147,6 +150,6 @@ def test_transfers_agree_with_the_model(store: Store, tmp_path: Path, seed: int)
             before = read_tree(mirror)
             planned = operator.rows("get", "-r", url, mirror, "--delete", "--dry-run")[-1]
             assert read_tree(mirror) == before
-            assert operator.rows("get", "-r", url, mirror, "--delete")[-1] == planned | {"dry_run": False}
+            assert operator.rows("get", "-r", url, mirror, "--delete", "--yes")[-1] == planned | {"dry_run": False}
             assert without_modes(read_tree(mirror)) == without_modes(expected)
     assert list(outside.iterdir()) == []

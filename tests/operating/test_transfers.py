@@ -90,8 +90,8 @@ def test_a_file_and_a_folder_of_one_name_are_reported(cli: Client, name: str, be
     cli.run("put", "-r", name, "old")
     assert "cannot restore both" in cli.run("put", "-r", name, "new", code=FAILURE).stderr
     assert cli.names(name) == ["docs", "docs.txt", "docs/a"]
-    cli.run("put", "-r", name, "new", "--delete")
-    cli.run("get", "-r", name, "old", "--delete")
+    cli.run("put", "-r", name, "new", "--delete", "--yes")
+    cli.run("get", "-r", name, "old", "--delete", "--yes")
     assert read_tree(Path("old")) == read_tree(Path("new"))
 
 
@@ -143,10 +143,10 @@ def test_nothing_is_written_through_a_restored_link(cli: Client, name: str) -> N
     cli.run("get", "-r", name, "out", code=FAILURE)
     assert read_tree(Path("out")) == read_tree(Path("links"))
     write(Path("files/f"), "other")
-    cli.run("put", "-r", name, "files", "--delete")
+    cli.run("put", "-r", name, "files", "--delete", "--yes")
     assert "is a symbolic link" in cli.run("get", f"s3://{name}/f", "out", code=USAGE).stderr
     assert "2 of 2 files not saved" in cli.run("get", "-r", name, "out", code=FAILURE).stderr
-    cli.run("get", "-r", name, "out", "--delete")
+    cli.run("get", "-r", name, "out", "--delete", "--yes")
     assert read_tree(Path("out")) == read_tree(Path("files")) and read_tree(outside) == before
 
 
@@ -168,9 +168,22 @@ def test_an_empty_or_unreadable_source_deletes_nothing(cli: Client, name: str) -
     link(Path("unreadable/broken"), "nowhere")
     write(Path("too-long", *["x" * 250] * 5))
     for source in ("unmounted", "unreadable", "too-long"):
-        done = cli.run("put", "-r", name, source, "--delete", "--follow-links", code=FAILURE)
+        done = cli.run("put", "-r", name, source, "--delete", "-y", "--follow-links", code=FAILURE)
         assert "nothing was deleted" in done.stderr
     assert cli.names(name) == ["disk/", "kept", "new"]
+
+
+def test_a_download_deletes_only_with_consent_and_after_its_success(cli: Client, name: str) -> None:
+    cli.run("put", name, "renamed//old", write(Path("out/renamed/old")))
+    write(Path("out/kept/a"))
+    before = read_tree(Path("out"))
+    assert "pass --yes" in cli.run("get", "-r", name, "out", "--delete", code=USAGE).stderr
+    assert "nothing was deleted" in cli.run("get", "-r", name, "out", "--delete", "--yes", code=FAILURE).stderr
+    assert read_tree(Path("out")) == before
+    cli.run("delete", name, "renamed//old")
+    cli.run("put", name, "new", "out/renamed/old")
+    cli.run("get", "-r", name, "out", "--delete", "--yes", "--exclude", "kept")
+    assert sorted(map(str, Path("out").rglob("*"))) == ["out/kept", "out/kept/a", "out/new"]
 
 
 def test_delete_asks_at_a_terminal(cli: Client, name: str) -> None:

@@ -97,7 +97,7 @@ def test_cp_takes_files_streams_and_trees(cairn: Shell, main: User, bucket: str)
     assert main.keys(bucket, Prefix="rest") == ["rest/a"]
 
     fill(main, bucket, "tree/old")
-    cairn("cp", "in", f"{url}/tree", "--recursive", "--exclude", "*.tmp", "--delete")
+    cairn("cp", "in", f"{url}/tree", "--recursive", "--exclude", "*.tmp", "--delete", "--yes")
     assert main.keys(bucket, Prefix="tree") == ["tree/a", "tree/b", "tree/sub/a"]
     cairn("cp", "-r", f"{url}/tree", "out")
     assert Path("out/sub/a").read_text() == "sub/a"
@@ -108,7 +108,7 @@ def test_cp_mirrors_a_folder_within_the_store(cairn: Shell, main: User, bucket: 
     cairn("cp", "-r", f"{url}/none", f"{url}/to", "--delete", code=5)
     cairn("cp", "-r", f"{url}/from", url, "--delete", code=2)
     cairn("cp", "-r", f"{url}/from", f"{url}/from/inner", code=2)
-    cairn("cp", "-r", f"{url}/from", f"{url}/to", "--delete", "--exclude", "*.tmp")
+    cairn("cp", "-r", f"{url}/from", f"{url}/to", "--delete", "--yes", "--exclude", "*.tmp")
     assert main.keys(bucket, Prefix="to") == ["to/a", "to/b", "to/kept.tmp"]
     assert main.read(bucket, "to/b") == b"from/b"
     assert cairn.rows("cp", "-r", f"{url}/from", f"{url}/to")[-1]["unchanged"] == 2
@@ -180,9 +180,9 @@ def test_folders_longer_than_a_page_are_handled_whole(cairn: Shell, main: User, 
         Path("in", f"{number:04}").touch()
     cairn("cp", "-r", "in", f"{url}/one", "--jobs", 32)
     # The first page is excluded, which keeps the test quick.
-    cairn("cp", "-r", f"{url}/one", f"{url}/two", "--delete", "--exclude", "0*")
+    cairn("cp", "-r", f"{url}/one", f"{url}/two", "--delete", "--yes", "--exclude", "0*")
     assert main.keys(bucket, Prefix="two") == [f"two/{number}" for number in range(1000, count)]
-    assert cairn.rows("rm", "-r", url)[-1]["objects"] == count + 10 and main.keys(bucket) == []
+    assert cairn.rows("rm", "-ry", url)[-1]["objects"] == count + 10 and main.keys(bucket) == []
 
 
 def test_rm_takes_only_its_folder_and_asks_first(cairn: Shell, main: User, bucket: str) -> None:
@@ -190,11 +190,42 @@ def test_rm_takes_only_its_folder_and_asks_first(cairn: Shell, main: User, bucke
     assert "add -r" in cairn("rm", f"{url}/dir/", code=2)
     assert "add -r" in cairn("rm", f"{url}/dir2", code=5)
     cairn("rm", "-r", f"{url}/di", code=5)
+    assert "pass --yes" in cairn("rm", "-r", url, code=2)
     assert cairn.answering("n", "rm", "-r", url) == 1 and len(main.keys(bucket)) == 7
     assert cairn.answering("y", "rm", "-r", f"{url}/dir", "--exclude", "*.raw") == 0
     cairn("rm", f"{url}/missing", f"{url}/top", code=5)
-    assert main.keys(bucket) == ["dir", "dir/c.raw", "dir2/d"]
+    assert main.keys(bucket) == ["dir", "dir/", "dir/c.raw", "dir2/d"]
     assert cairn.answering("n", "rm", "-r", url, "--yes") == 0 and main.keys(bucket) == []
+
+
+def test_a_source_with_only_folders_deletes_nothing(cairn: Shell, main: User, bucket: str) -> None:
+    url = fill(main, bucket, "unmounted/", "unmounted/disk/", "to/a")
+    assert "nothing was deleted" in cairn("cp", "-r", f"{url}/unmounted", f"{url}/to", "--delete", "--yes", code=1)
+    assert "to/a" in main.keys(bucket)
+
+
+@pytest.mark.parametrize("option", ["--encrypt", "--delete-at=+1h"])
+def test_encryption_and_expiry_make_objects_differ(cairn: Shell, bucket: str, option: str) -> None:
+    url = f"s3://{bucket}"
+    cairn("object", "put", f"{url}/plain/f", "-", input=b"same")
+    cairn("object", "put", f"{url}/other/f", "-", option, input=b"same")
+    cairn("mv", f"{url}/plain/f", f"{url}/other/f", code=6)
+    cairn("mv", f"{url}/other/f", f"{url}/plain/f", code=6)
+    folders = ["other", "plain"] if option == "--encrypt" else ["plain", "other"]
+    for unchanged in (0, 1):
+        assert cairn.rows("cp", "-r", *(f"{url}/{name}" for name in folders))[-1]["unchanged"] == unchanged
+
+
+def test_excluded_files_keep_their_folders(cairn: Shell, main: User, bucket: str) -> None:
+    url = fill(main, bucket, "a/private/", "a/private/x.jpg", "a/skipped/y", "a/z")
+    cairn("mv", "-r", f"{url}/a", f"{url}/b", "--exclude", "*.jpg", "--exclude", "skipped")
+    assert main.keys(bucket) == ["a/private/", "a/private/x.jpg", "a/skipped/y", "b/private/", "b/z"]
+
+
+def test_a_target_is_a_path_that_a_download_can_restore(cairn: Shell, main: User, bucket: str) -> None:
+    for target in (".", "a/../", "/a", "a//b"):
+        cairn("cp", "-", f"s3://{bucket}/{target}", code=2)
+    assert main.keys(bucket) == []
 
 
 def test_a_denied_name_fails_alone(main: User, bucket: str) -> None:
@@ -203,7 +234,7 @@ def test_a_denied_name_fails_alone(main: User, bucket: str) -> None:
         {"Effect": "Allow", "Action": "s3:*", "Resource": "*"},
         {"Effect": "Deny", "Action": "s3:DeleteObject", "Resource": f"arn:aws:s3:::{bucket}/b"}]})))
     assert "not deleted" in cairn("mv", f"{url}/b", f"{url}/copy", code=4)
-    assert f"failed {url}/b" in cairn("rm", "-r", url, code=1)
+    assert f"failed {url}/b" in cairn("rm", "-r", url, "--yes", code=1)
     assert main.keys(bucket) == ["b"]
 
 
@@ -219,7 +250,7 @@ def test_a_key_for_one_versioned_bucket_handles_odd_names(store: Store, main: Us
     assert [row["url"] for row in cairn.rows("find", f"{url}/three")] == [f"{url}/three/{n}" for n in sorted(ODD_NAMES)]
     assert [cairn("cp", f"{url}/three/{name}", "-") for name in ODD_NAMES[:-1]] == ODD_NAMES[:-1]
     cairn("mv", f"{url}/one/-x", f"s3://{main.bucket()}", code=4)
-    assert cairn.rows("rm", "-r", url)[-1]["objects"] == 2 * len(ODD_NAMES)
+    assert cairn.rows("rm", "-ry", url)[-1]["objects"] == 2 * len(ODD_NAMES)
     assert main.keys(bucket) == []
     assert [row["marker"] for row in cairn.rows("ls", f"{url}/two/-x", "--versions")] == [True, False]
 

@@ -146,7 +146,7 @@ pub struct MvArgs {
 In a versioned bucket, this adds delete markers and keeps the versions. To delete a version, see
 `cairn object delete --help`. If nothing matches a URL, the exit code is 5.
 
-On a terminal, -r asks for confirmation unless --yes or --json is given.
+-r asks for confirmation. Without a terminal, or with --json, it needs --yes.
 
 Examples:
   cairn rm s3://photos/cat.jpg s3://photos/dog.jpg

@@ -249,8 +249,12 @@ impl UrlLine {
         }
         let mut arguments = self.command.get_arguments();
         let Some(argument) = arguments.find(|it| it.get_long() == Some("prefix")).cloned() else {
+            let hint = match self.command.get_name() {
+                "empty" | "delete" => ": to delete a folder, run `cairn rm -r URL`",
+                _ => "",
+            };
             return Err(usage!(
-                "{} has a path after its bucket, but this command applies to a whole bucket",
+                "{} has a path after its bucket, but this command applies to a whole bucket{hint}",
                 url.typed
             ));
         };

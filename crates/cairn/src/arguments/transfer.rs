@@ -143,8 +143,9 @@ names that would escape the directory or be both a file and a directory, and to 
 another kind of file. A prefix without objects fails with exit code 5. Unfinished files are named
 .NAME.XXXX.part; if the command is killed, the next run removes them.
 
---delete removes the files without an object before the download, and lets links and files replace
-each other. It removes nothing if the listing fails or has no file."
+--delete removes the files without an object, and lets links and files replace each other. It
+removes nothing if the listing fails or has no file. If a download fails, it removes only the files
+that were in the way of an object."
 )]
 pub struct GetArgs {
     /// Bucket name
@@ -207,8 +208,8 @@ pub struct TreeArgs {
     /// With -r: always compare checksums, ignoring modification times
     #[arg(long, help_heading = TREE_HEADING)]
     pub checksum: bool,
-    /// With -r: leave out the files whose relative path matches; * is any text, also with slashes,
-    /// and ? is one character, as in '*.tmp' or 'cache/*'; may be repeated
+    /// With -r: leave out the files and folders whose relative path matches; * is any text, also
+    /// with slashes, and ? is one character, as in '*.tmp' or 'cache'; may be repeated
     #[arg(long, value_name = "PATTERN", help_heading = TREE_HEADING)]
     pub exclude: Vec<String>,
     /// With -r: delete at the destination what the source lacks, except what is excluded

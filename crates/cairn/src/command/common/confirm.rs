@@ -1,6 +1,9 @@
 //! The confirmation prompt of destructive commands.
 
-use crate::output::{self, Output, printable};
+use crate::{
+    failure::usage,
+    output::{self, Output, printable},
+};
 use model::{AccountName, ContainerName};
 use std::io::{self, IsTerminal, Write};
 
@@ -9,6 +12,16 @@ pub async fn require(warning: String, yes: bool, output: Output) -> anyhow::Resu
     let answer = ask(format!("{warning}\nContinue?"), yes, output).await?;
     anyhow::ensure!(answer != Some(false), "cancelled: nothing was deleted");
     Ok(())
+}
+
+/// Like [`require`], but fails if nobody can be asked.
+pub async fn insist(warning: String, yes: bool, output: Output) -> anyhow::Result<()> {
+    if !yes && !will_ask(yes, output) {
+        return Err(usage!(
+            "{warning}\nNothing was deleted, because nobody can be asked: pass --yes"
+        ));
+    }
+    require(warning, yes, output).await
 }
 
 /// Whether the user agrees to `question`. `None` unless run interactively.

@@ -13,7 +13,7 @@ use crate::{
 };
 use client::Error;
 use futures::{StreamExt, TryStreamExt, stream};
-use model::{Condition, ObjectEntry};
+use model::{Condition, Object, ObjectEntry};
 
 /// The default number of objects in progress. They mostly wait for commits, which concurrent ones share.
 const DEFAULT_JOBS: u16 = 8;
@@ -25,6 +25,7 @@ pub enum Operation {
 }
 
 /// A copy or a move within the store.
+#[derive(Clone, Copy)]
 pub struct StoreTransfer<'a> {
     pub context: &'a ObjectContext,
     pub operation: Operation,
@@ -73,7 +74,11 @@ impl StoreTransfer<'_> {
                 async move {
                     let name = from.relative(&entry.name);
                     let (source, target) = (from.join(name), to.join(name));
-                    let result = Box::pin(self.entry(from, entry, &source, &target)).await;
+                    let mut transfer = *self;
+                    if folder::may_serve_excluded(entry, exclusions) {
+                        transfer.operation = Operation::Copy;
+                    }
+                    let result = Box::pin(transfer.entry(from, entry, &source, &target)).await;
                     progress.advance(bytes);
                     (self.change(&source, &target), bytes, result)
                 }
@@ -135,7 +140,10 @@ impl StoreTransfer<'_> {
             Operation::Copy => {
                 let source = copy::show(context, from).await?;
                 let target = copy::show_target(context, to).await?;
-                if skips_equal && target.is_some_and(|target| copy::is_copy_of(&target, &source)) {
+                let is_current = |target: Object| {
+                    copy::is_copy_of(&target, &source) && target.entry.delete_at.is_none()
+                };
+                if skips_equal && target.is_some_and(is_current) {
                     return Ok(Outcome::Unchanged);
                 }
                 if !self.dry_run {

@@ -38,13 +38,17 @@ pub async fn show_target(
     }
 }
 
-/// Whether `target` is known to have the data and the metadata of `source`.
+/// Whether `target` is known to have the data and the metadata of `source`, and is encrypted if that is.
 pub fn is_copy_of(target: &Object, source: &Object) -> bool {
     let etag = |object: &Object| resolve::logical_entry(&object.entry).1;
     let has_same_data = target.entry.size == source.entry.size
         && etag(source).is_some()
         && etag(target) == etag(source);
-    has_same_data && !target.entry.drained && target.description == source.description
+    let is_as_private = target.encryption.is_some() || source.encryption.is_none();
+    has_same_data
+        && is_as_private
+        && !target.entry.drained
+        && target.description == source.description
 }
 
 /// Links the current version at `from`, which was last seen as `source`. If the target's bucket refuses plaintext, the

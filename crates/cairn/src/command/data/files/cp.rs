@@ -11,12 +11,12 @@ use crate::{
     arguments::CpArgs,
     command::{
         common::{batch::BatchResults, confirm},
-        data::object::{Exclusions, ObjectContext},
+        data::object::{Exclusions, ObjectContext, is_directory_marker},
     },
     failure::{Exit, usage},
 };
-use futures::TryStreamExt;
-use model::ObjectName;
+use futures::{TryStreamExt, future};
+use model::{ObjectEntry, ObjectName};
 
 pub async fn run(context: &ObjectContext, args: &CpArgs) -> anyhow::Result<Exit> {
     let operands = Operands::parse(&args.paths)?;
@@ -91,11 +91,16 @@ async fn surplus(
     (from, to): (&ObjectUrl, &ObjectUrl),
     exclusions: &Exclusions,
 ) -> anyhow::Result<Vec<(ObjectName, u64)>> {
+    // The backup of a disk that was not mounted has only folders.
+    let is_file = |entry: ObjectEntry| {
+        future::ready(
+            !is_directory_marker(&entry) && !exclusions.excludes(from.relative(&entry.name)),
+        )
+    };
+    let has_file = folder::listing(context, from).entries().try_any(is_file).await?;
+    anyhow::ensure!(has_file, "nothing was deleted: {from} has no file to copy");
     let mut sources = folder::listing(context, from).entries();
     let mut source = sources.try_next().await?;
-    if source.is_none() {
-        return Err(folder::nothing_matches(from));
-    }
     let mut surplus = Vec::new();
     let mut targets = folder::listing(context, to).entries();
     while let Some(target) = targets.try_next().await? {
@@ -121,7 +126,7 @@ async fn delete_surplus(
     if !dry_run && !surplus.is_empty() {
         let bytes = surplus.iter().map(|(_, bytes)| bytes).sum();
         let warning = rm::warning(url, surplus.len() as u64, bytes);
-        confirm::require(warning, args.yes, context.output).await?;
+        confirm::insist(warning, args.yes, context.output).await?;
     }
     let mut report = FolderReport::new(Verb::Delete, dry_run, context.output);
     let deletion = async {

@@ -3,7 +3,7 @@
 use super::location::ObjectUrl;
 use crate::command::{
     common::missing,
-    data::object::{Exclusions, ObjectContext},
+    data::object::{Exclusions, ObjectContext, is_directory_marker},
 };
 use client::{Error, ListObjects};
 use futures::{Stream, StreamExt, TryStreamExt};
@@ -35,6 +35,11 @@ pub fn pages(
 pub async fn first_name(listing: ListObjects) -> Result<Option<ObjectName>, Error> {
     let first = listing.limit(1).entries().try_next().await?;
     Ok(first.map(|entry| entry.name))
+}
+
+/// Whether an object is the marker of a folder that may keep excluded files. The marker has the folder's mode.
+pub fn may_serve_excluded(entry: &ObjectEntry, exclusions: &Exclusions) -> bool {
+    is_directory_marker(entry) && !exclusions.is_empty()
 }
 
 /// The size that users see.

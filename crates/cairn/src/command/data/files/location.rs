@@ -35,6 +35,11 @@ impl ObjectUrl {
         self.key.is_empty() || self.key.ends_with('/')
     }
 
+    /// Whether a download could give each part of the key to a directory or a file.
+    fn is_plain_path(&self) -> bool {
+        self.key.split_terminator('/').all(|part| !matches!(part, "" | "." | ".."))
+    }
+
     /// The folder of this name. Its key is the prefix of its objects, so `dir` does not take `dir2/`.
     pub fn to_folder(&self) -> Self {
         if self.is_folder() { self.clone() } else { self.join("/") }
@@ -125,7 +130,9 @@ impl Location {
             return Err(usage!("{source} has no file name: add one to the folder {self}"));
         };
         Ok(match self {
-            Self::Url(url) => Self::Url(url.join(input::text(name, "a file's name")?)),
+            Self::Url(url) => {
+                Self::Url(url.join(input::text(name, &format!("the name of {source}"))?))
+            }
             Self::Local(path) => Self::Local(path.join(name)),
         })
     }
@@ -150,6 +157,10 @@ impl Operands {
     pub fn parse(words: &[OsString]) -> anyhow::Result<Self> {
         let mut sources = input::parse_all(words, Location::parse)?;
         match sources.pop() {
+            Some(Location::Url(url)) if !sources.is_empty() && !url.is_plain_path() => Err(usage!(
+                "{url} has `.`, `..` or `//` in its path, which would become a part of the name: leave \
+                 that out, or use `cairn object put BUCKET OBJECT FILE`"
+            )),
             Some(target) if !sources.is_empty() => Ok(Self { sources, target }),
             _ => Err(usage!("the target is missing: name the source, and then the target")),
         }

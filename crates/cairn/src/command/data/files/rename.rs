@@ -48,7 +48,7 @@ pub async fn target_conditions(
     match copy::show_target(context, to).await? {
         _ if overwrite => Ok(Vec::new()),
         None => Ok(vec![Condition::Absent]),
-        Some(target) if copy::is_copy_of(&target, source) => {
+        Some(target) if is_equal(&target, source) => {
             Ok(vec![Condition::Version(target.entry.version), Condition::Size(target.entry.size)])
         }
         Some(_) => {
@@ -56,6 +56,13 @@ pub async fn target_conditions(
             Err(model::Error::new(ErrorKind::AlreadyExists, Subject::Object, message).into())
         }
     }
+}
+
+/// Whether linking `source` over `target` would take nothing from it.
+fn is_equal(target: &Object, source: &Object) -> bool {
+    copy::is_copy_of(target, source)
+        && target.encryption.is_some() == source.encryption.is_some()
+        && target.entry.delete_at == source.entry.delete_at
 }
 
 /// Deletes the source if it still is as `seen` before its copy. Otherwise returns its new state.

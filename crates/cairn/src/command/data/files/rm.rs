@@ -33,7 +33,7 @@ pub async fn run(context: &ObjectContext, args: &RmArgs) -> anyhow::Result<Exit>
             if !args.selection.recursive {
                 return delete_object(context, url, dry_run).await;
             }
-            if !dry_run && confirm::will_ask(args.yes, context.output) {
+            if !dry_run && !args.yes {
                 confirm_folder(context, url, &exclusions).await?;
             }
             let mut report = FolderReport::new(Verb::Delete, dry_run, context.output);
@@ -70,14 +70,15 @@ async fn confirm_folder(
 ) -> anyhow::Result<()> {
     let (mut objects, mut bytes) = (0, 0);
     let mut pages = folder::pages(folder::listing(context, url), url, exclusions);
-    while let Some(page) = pages.try_next().await? {
+    while let Some(mut page) = pages.try_next().await? {
+        page.retain(|entry| !folder::may_serve_excluded(entry, exclusions));
         objects += page.len() as u64;
         bytes += page.iter().map(folder::size_of_entry).sum::<u64>();
     }
     if objects == 0 {
         return Err(folder::nothing_matches(url));
     }
-    confirm::require(warning(url, objects, bytes), false, context.output).await
+    confirm::insist(warning(url, objects, bytes), false, context.output).await
 }
 
 /// The text before the question whether to delete objects of a folder.
@@ -93,7 +94,8 @@ async fn delete_folder(
     report: &mut FolderReport,
 ) -> anyhow::Result<()> {
     let mut pages = folder::pages(folder::listing(context, url), url, exclusions);
-    while let Some(page) = pages.try_next().await? {
+    while let Some(mut page) = pages.try_next().await? {
+        page.retain(|entry| !folder::may_serve_excluded(entry, exclusions));
         delete_page(context, url, &names_and_sizes(&page), report).await?;
     }
     if report.is_empty() { Err(folder::nothing_matches(url)) } else { Ok(()) }

@@ -25,6 +25,7 @@ mod version_id;
 pub(super) mod view;
 
 pub use exclude::Exclusions;
+pub use tree::markers::is_directory as is_directory_marker;
 
 use crate::{
     arguments::{DeleteArgs, ObjectAction, ObjectArgs, ObjectBatchArgs, ObjectCommand},

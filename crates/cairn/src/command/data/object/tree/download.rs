@@ -16,7 +16,7 @@ use crate::{
 };
 use gateway::resolve;
 use model::{ObjectEntry, Subject};
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 use tokio::sync::mpsc;
 
 pub async fn run(context: &ObjectContext, args: GetArgs) -> anyhow::Result<()> {
@@ -30,20 +30,30 @@ pub async fn run(context: &ObjectContext, args: GetArgs) -> anyhow::Result<()> {
         report_empty_listing(&tree)?;
     }
     let mut results = ResultCollector::new(&tree);
-    let mut deleted = None;
+    let mut approved = None;
+    let mut obstacles = BTreeSet::new();
     if tree.delete {
-        let found = surplus::files(&tree).await;
-        deleted = surplus::approve(&tree, found, &mut results).await?;
+        let found = surplus::files(&tree, &mut obstacles).await;
+        approved = surplus::approve(&tree, found, &mut results).await?;
     }
+    let others = approved.as_ref().map(|surplus| surplus - &obstacles).unwrap_or_default();
+    let deleted = approved.map(|_| obstacles);
     let (directory, is_dry_run) = (tree.directory.clone(), tree.dry_run);
     let target = Arc::new(blocking(move || TargetDirectory::open(&directory, is_dry_run)).await?);
-    // Delete first: a file may have the name that a directory needs.
     if let Some(deleted) = &deleted {
         surplus::delete_files(&tree, &target, deleted, &mut results).await?;
     }
     let downloader = Arc::new(Downloader { tree: tree.clone(), target: target.clone(), deleted });
-    let outcome =
+    let mut outcome =
         run_planned(&tree, &mut results, |planned| plan(downloader, listing, planned)).await;
+    // Delete the others last: a file may be the only readable copy of an object that was renamed.
+    if outcome.is_ok() && !others.is_empty() {
+        if results.has_failures() {
+            results.withhold_deletion("not all files were saved");
+        } else {
+            outcome = surplus::delete_files(&tree, &target, &others, &mut results).await;
+        }
+    }
     let finished = blocking(move || target.finish()).await;
     results.close(outcome.and(finished))
 }

@@ -18,7 +18,7 @@ mod downloader;
 mod hash;
 mod local_entry;
 mod lock;
-mod markers;
+pub mod markers;
 pub mod mode;
 pub mod mtime;
 mod object_list;

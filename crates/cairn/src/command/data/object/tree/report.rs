@@ -219,7 +219,8 @@ impl<'a> ResultCollector<'a> {
         if summary.skipped > 0 {
             lines.push("to leave files out without an error, pass --exclude PATTERN".to_owned());
         }
-        lines.extend(withheld_deletion.map(|reason| format!("nothing was deleted: {reason}")));
+        let amount = if summary.deleted == 0 { "nothing" } else { "nothing else" };
+        lines.extend(withheld_deletion.map(|reason| format!("{amount} was deleted: {reason}")));
         if lines.is_empty() {
             return Ok(());
         }

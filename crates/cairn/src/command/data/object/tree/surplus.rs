@@ -39,6 +39,12 @@ impl Names {
         if name.ends_with('/') { next.starts_with(name) } else { next == name }
     }
 
+    /// Whether one of them is a directory where this name is a file, or a file where this name has a directory.
+    fn conflicts_with(&self, name: &str) -> bool {
+        let mut directories = name.match_indices('/').map(|(end, _)| &name[..end]);
+        self.covers(&format!("{name}/")) || directories.any(|directory| self.0.contains(directory))
+    }
+
     fn has_file(&self) -> bool {
         self.0.iter().any(|name| !name.ends_with('/'))
     }
@@ -85,8 +91,12 @@ pub async fn objects(
     Ok(surplus)
 }
 
-/// The relative paths of the files and directories that have no object.
-pub async fn files(tree: &Tree) -> anyhow::Result<BTreeSet<String>> {
+/// The relative paths of the files and directories that have no object. Those that are in the way of an object are also
+/// added to `obstacles`.
+pub async fn files(
+    tree: &Tree,
+    obstacles: &mut BTreeSet<String>,
+) -> anyhow::Result<BTreeSet<String>> {
     if !tree.directory.exists() {
         return Ok(BTreeSet::new());
     }
@@ -100,6 +110,7 @@ pub async fn files(tree: &Tree) -> anyhow::Result<BTreeSet<String>> {
     let (Names(mut surplus), excluded) = local_names(tree, false).await?;
     surplus.retain(|name| !source.covers(name) && !excluded.covers(name));
     anyhow::ensure!(surplus.is_empty() || source.has_file(), "the listing has no file to save");
+    obstacles.extend(surplus.iter().filter(|name| source.conflicts_with(name)).cloned());
     Ok(surplus)
 }
 
@@ -131,7 +142,7 @@ pub async fn approve(
     if surplus.len() > MAX_SHOWN_NAMES {
         lines.push("  and more; --dry-run lists all".to_owned());
     }
-    confirm::require(lines.join("\n"), tree.yes, tree.output).await?;
+    confirm::insist(lines.join("\n"), tree.yes, tree.output).await?;
     Ok(Some(surplus))
 }
 
