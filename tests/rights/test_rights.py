@@ -210,7 +210,7 @@ def actions(w):
             "swift": lambda p, box: p.swift("POST", box, {"X-Container-Meta-Quota-Bytes": "9"}),
             "console": lambda p, box: p.console("POST", "settings", box, do="quota", quota=9),
             "native": lambda p, box: p.native(f"container set {box} --quota 9GiB"),
-        }, lambda p, box, reply: w.shows(box, "quota-bytes") or 'value="9"' in settings(box)),
+        }, lambda p, box, reply: w.shows(box, "quota-bytes") or 'value="9GiB"' in settings(box)),
         "change an account's quota": (lambda: limit_account("9"), {
             "swift": lambda p, _: p.swift("POST", "", {"X-Remove-Account-Quota-Bytes": "x"}),
             "native": lambda p, _: p.native("account unset a -p quota-bytes"),
