@@ -369,6 +369,15 @@ impl MetadataRpc {
         self.absolute_deadline.is_some_and(|deadline| deadline <= Instant::now())
     }
 
+    /// Completes the error of a whole call. For a missing container, it asks which account has the name.
+    pub(crate) async fn explained_error(&self, route: CallRoute<'_>, error: Error) -> Error {
+        let name_owner = match error {
+            Error::NoSuchContainer(_) => Box::pin(self.name_owner(route)).await,
+            _ => None,
+        };
+        self.final_error(route, error, name_owner.as_ref())
+    }
+
     /// Converts a failure embedded in a response.
     pub(crate) fn embedded_error(
         &self,
@@ -444,13 +453,8 @@ impl MetadataRpc {
         send: SendFn<'a>,
     ) -> BoxFuture<'a, Result<AnyResponse, Error>> {
         let response = self.call_with_retries(route, effect, send);
-        let explain = move |error: Error| async move {
-            let name_owner = match error {
-                Error::NoSuchContainer(_) => Box::pin(self.name_owner(route)).await,
-                _ => None,
-            };
-            Err(self.final_error(route, error, name_owner.as_ref()))
-        };
+        let explain =
+            move |error: Error| async move { Err(self.explained_error(route, error).await) };
         response.or_else(explain).boxed()
     }
 

@@ -93,11 +93,11 @@ impl<'a> SmallWrite<'a> {
                 Some(Outcome::Stored(stored)) => {
                     return self.to_outcome(stored, &response.policy).map(Some);
                 }
-                Some(Outcome::Refused(failure)) => match metadata.embedded_error(route, failure) {
+                Some(Outcome::Refused(failure)) => match Error::from(model::Error::from(failure)) {
                     Error::NoSuchContainer(_) | Error::NoSuchAccount(_) if self.autocreate => {
                         Box::pin(handle.create_container()).await?;
                     }
-                    error => return Err(error),
+                    error => return Err(metadata.explained_error(route, error).await),
                 },
                 Some(Outcome::Untimely(_)) if self.attempts.any_unresolved() => {
                     return Err(Error::unavailable("the request is too old to be retried"));

@@ -99,13 +99,15 @@ async fn a_wrong_password_is_named() {
 async fn a_misspelt_bucket_is_named_and_not_created() {
     let server = Server::start();
     server.bucket("tables").await;
-    for (account, bucket) in [(ACCOUNT, "tabels"), ("defualt", "tables")] {
+    for (account, bucket, advice) in [
+        (ACCOUNT, "tabels", "`cairn bucket create tabels -a default`"),
+        ("defualt", "tables", "s3://tables belongs to account default"),
+    ] {
         let store = CairnStore::new(&server.client(), account, bucket).unwrap();
         for error in errors_of_all_calls(&store).await {
             assert!(matches!(error, Error::NotFound { .. }), "{error}");
             let text = error.to_string();
-            let command = format!("`cairn bucket create {bucket} -a {account}`");
-            assert_eq!(text.matches(&command).count(), 1, "{text}");
+            assert_eq!(text.matches(advice).count(), 1, "{text}");
             assert!(error.source().unwrap().is::<cairn_client::Error>());
         }
     }
