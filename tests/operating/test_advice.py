@@ -78,7 +78,8 @@ def test_cluster_lost_explains_the_lost_part_of_an_incomplete_upload():
 
         eventually(lambda: assert_explained(True))
         user.s3.abort_multipart_upload(**upload)
-        store.cairn("cluster", "health", code=1)
+        # The parts are purged in the background, and each call starts a census.
+        eventually(lambda: store.cairn("cluster", "health"))
         eventually(lambda: assert_explained(False))
 
 

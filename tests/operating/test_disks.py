@@ -81,6 +81,8 @@ def test_status_leads_a_trial_store_to_real_disks(tmp_path, policy, count):
     with new_store([], "--pack-after", "100ms", "--pack-grace", "1s", "--default-policy", policy) as store:
         bucket = store.user().bucket()
         bodies = put_objects(store, bucket, "abc") | put_objects(store, bucket, ["small"], 1000)
+        # A stop amid the packing would leave orphans, which keep the trial volumes for days.
+        wait_until("the small object is packed", lambda: store.json("cluster", "status")["waiting"]["contents"] == 0)
         reload(store, [tmp_path / f"disk{number}" for number in range(count)])
         assert_readable(store, bucket, bodies)
         store.stop()
