@@ -1,6 +1,7 @@
 """The mirror of a single bucket: its replica is never more open, and a replaced source stops."""
 
 import json
+from datetime import UTC, datetime
 
 import pytest
 
@@ -134,6 +135,20 @@ def test_the_other_site_may_run_the_last_release(old):
         b.put("from B")
         b.mirror_to(a)
         assert a.contents() == b.contents()
+
+
+@pytest.mark.needs("git")
+def test_a_rewind_does_not_trust_the_history_from_a_source_of_the_last_release():
+    with two_sites(binaries=(str(released()), None)) as (a, b):
+        a.mirror_to(b)
+        then = datetime.now(UTC).isoformat()
+        a.put("object")
+        a.catch_up()
+        complete_up_to = b.replication("promote")["complete_up_to"]
+        b.cairn("bucket", "rewind", BUCKET, "--to", complete_up_to)
+        assert b"--accept-loss" in b.cairn("bucket", "rewind", BUCKET, "--to", then, code=6)
+        b.cairn("bucket", "rewind", BUCKET, "--to", then, "--accept-loss", "--apply")
+        assert b.admin.keys(BUCKET) == []
 
 
 def test_a_replica_with_its_own_default_encryption_takes_no_plain_text(sites):

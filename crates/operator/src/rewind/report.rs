@@ -207,8 +207,8 @@ impl RewindReport {
     }
 }
 
-pub(super) const INCOMPLETE: &str = "versions of that time were deleted permanently, so some objects can \
-    only get an older version, or stay missing";
+pub(super) const INCOMPLETE: &str = "versions of that time were deleted permanently, or came from a \
+    mirror's source of release 0.5 or older, so some objects may get an older version, or stay missing";
 
 pub(super) const UNRECORDED: &str = "permanent deletions were not recorded before the upgrade to feature level 13: \
     an object whose version of that time was deleted gets an older version or stays missing, unnoticed";

@@ -24,6 +24,9 @@ use tokio_rustls::{
 use tokio_util::task::AbortOnDropHandle;
 use transport::{BoxIo, Connect, Renewable};
 
+/// A replica recognises a source of release 0.5 or older by the missing version.
+const USER_AGENT: &str = concat!("cairn/", env!("CARGO_PKG_VERSION"));
+
 /// Providers close idle connections after 20 s.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -241,7 +244,7 @@ impl Endpoint {
         head.uri = target.parse()?;
         head.headers.insert(header::HOST, self.host().parse()?);
         // Firewalls in front of providers reject requests without one.
-        head.headers.insert(header::USER_AGENT, HeaderValue::from_static("cairn"));
+        head.headers.insert(header::USER_AGENT, HeaderValue::from_static(USER_AGENT));
         Ok(Request::from_parts(head, body))
     }
 

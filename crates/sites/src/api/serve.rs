@@ -134,6 +134,9 @@ async fn run(
         Call::Leader => return Ok(Reply::Leader(status.leader)),
         Call::Advance { leader, previous, complete_up_to, checkpoint } => {
             super::heal::check_continuous(&status, leader, previous)?;
+            if let Some(end) = complete_up_to {
+                session.doubt_older_history(status.complete_up_to.unwrap_or(0)..end).await?;
+            }
             session.replica.session(id).progress(complete_up_to, checkpoint).await?;
             return Ok(Reply::Done);
         }

@@ -84,6 +84,16 @@ impl SessionCall<'_> {
         Ok(Reply::Done)
     }
 
+    /// Counts the period that a source of release 0.5 or older has just completed as lost history. Release 0.4 reports
+    /// no gaps, and no call distinguishes it from a source of 0.5 that has none. Later sources name their release.
+    pub async fn doubt_older_history(&self, period: Range<u64>) -> Result<()> {
+        let names_no_release = self.call.header("user-agent")? == Some("cairn");
+        if names_no_release && !period.is_empty() {
+            self.replica.change_site(None, &BucketChange::AddLostHistory(vec![period])).await?;
+        }
+        Ok(())
+    }
+
     async fn take_over(
         &self,
         access: &ClusterAccess,
