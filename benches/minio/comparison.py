@@ -13,6 +13,7 @@ from pathlib import Path
 
 from applications import rest_table, workloads_table
 from contenders import set_up_network, start_cairn, start_minio
+from files import files_table
 from results import Results, chart, table
 from subject import positive, run
 from turns import OBJECTS, Case, measure
@@ -46,11 +47,12 @@ def compare(machines: int, scratch: str, options: argparse.Namespace) -> Results
 
 def main() -> None:
     parser = argparse.ArgumentParser("benches/minio/run", description=__doc__)
-    tables = ["requests", "applications", "rest"]
+    tables = ["requests", "applications", "rest", "files"]
     parser.add_argument("--tables", nargs="+", choices=tables, default=tables, help="what to measure (all)")
     parser.add_argument("--rounds", type=positive, default=3, help="rounds, of which the median is shown (3)")
     parser.add_argument("--machines", type=int, nargs="+", choices=[1, 3], default=[1, 3], help="servers of each store")
     parser.add_argument("--kib", type=int, nargs="+", choices=OBJECTS, default=list(OBJECTS), help="sizes of objects")
+    parser.add_argument("--names", type=positive, default=10**6, help="names among which one is found (a million)")
     parser.add_argument("--chart", type=Path, metavar="FILE.svg", help="also draw the CPU times with eight clients")
     parser.add_argument("server", nargs="*", metavar="-- OPTION", help="further options of `cairn server`")
     options = parser.parse_args()
@@ -67,7 +69,10 @@ def main() -> None:
         if "applications" in options.tables:
             print(*workloads_table(scratch, options.rounds, options.server), "", sep="\n", flush=True)
         if "rest" in options.tables:
-            print(*rest_table(scratch, options.server), sep="\n")
+            print(*rest_table(scratch, options.server), "", sep="\n", flush=True)
+        if "files" in options.tables:
+            for line in files_table(scratch, options.server, options.names):
+                print(line, flush=True)
     if options.chart:
         options.chart.write_text(chart(results))
 
