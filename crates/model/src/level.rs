@@ -39,3 +39,6 @@ pub const DEFAULT_BLOCKS: u32 = 15;
 /// The feature level from which a console login and a share link can be ended singly, a revocation of sessions ends a
 /// user's logins, and single-use tokens end with an operator's credentials.
 pub const ENDED_LOGINS: u32 = 15;
+
+/// The feature level from which the commit of a version can delete another object, which makes a rename atomic.
+pub const RENAMES: u32 = 15;

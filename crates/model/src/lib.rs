@@ -34,6 +34,7 @@ pub mod sites;
 pub mod text;
 mod trace;
 pub mod units;
+pub mod wildcard;
 
 pub use action::Action;
 pub use auth::access_key::{
@@ -70,6 +71,7 @@ pub use data::description::{
 };
 pub use data::details::{DetailsPage, DetailsQuery, MAX_DETAILS, VersionDetails, VersionPosition};
 pub use data::event::{Cause, Event, EventId, EventKind, EventPage, Via};
+pub use data::filter::{ObjectFilter, ObjectMatcher, ObjectOrder, Ranking, TagCondition};
 pub use data::job::{Job, JobCounts, JobKind, JobStep, Pass};
 pub use data::lock::{ContainerLock, DefaultRetention, Lock, LockMode, Period, Retention};
 pub use data::object::{
@@ -90,7 +92,8 @@ pub use data::replication::{
     ReplicationMode, ReplicationRule, ReplicationState, ReplicationStatus, ReplicationStep,
 };
 pub use data::revision::{
-    Condition, Lookup, MAX_CONDITIONS, Precondition, Removal, Revision, Rules, VersionId, Which,
+    Condition, Lookup, MAX_CONDITIONS, MovedFrom, Precondition, Removal, Revision, Rules,
+    VersionId, Which,
 };
 pub use data::small::{MAX_SMALL_BYTES, PACKS_ACCOUNT, PACKS_CONTAINER, SmallBytes, SmallPlace};
 pub use data::timeline::{MAX_TURNS, Recency, Timeline, Turn, TurnKind};

@@ -575,6 +575,19 @@ pub mod condition {
         UnchangedSince(u64),
     }
 }
+/// Makes a commit a rename: it also deletes this object of the same container. The commit is rejected
+/// as a conflict unless this version is current, has not been modified since, and has the size,
+/// metadata and expiry of the new version. Needs feature level 15: an older server ignores the field.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct MovedFrom {
+    #[prost(string, tag = "1")]
+    pub object: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "2")]
+    pub version: u64,
+    /// In microseconds since 1970.
+    #[prost(uint64, tag = "3")]
+    pub modified: u64,
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Precondition {
     #[prost(oneof = "precondition::Condition", tags = "1, 2, 3")]
@@ -1724,7 +1737,7 @@ pub struct DiscardSnapshotRequest {
     #[prost(bytes = "vec", optional, tag = "4")]
     pub job: ::core::option::Option<::prost::alloc::vec::Vec<u8>>,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ListObjectsRequest {
     #[prost(string, tag = "1")]
     pub account: ::prost::alloc::string::String,
@@ -1735,6 +1748,57 @@ pub struct ListObjectsRequest {
     /// Whether entries come with their writers. A page then has at most 1,000 items.
     #[prost(bool, tag = "4")]
     pub writers: bool,
+    /// Removes rows from the listing. A page then covers a range of names that takes bounded work,
+    /// and may be empty. The caller must apply the filter again: release 0.5 ignores it, and the tags
+    /// of objects that another account owns are not tested. Not with `writers`.
+    #[prost(message, optional, tag = "5")]
+    pub filter: ::core::option::Option<ObjectFilter>,
+    /// Keeps only the best rows of the page's range, the best first. Release 0.5 ignores it, and so
+    /// does a search by tag. Not with `writers`.
+    #[prost(message, optional, tag = "6")]
+    pub ranking: ::core::option::Option<Ranking>,
+}
+/// Conditions that a row must all meet. In patterns, * is any text and ? is one character. At most
+/// 100 patterns and tags, of 4,096 bytes together.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ObjectFilter {
+    /// Patterns for the last part of the name, of which one must match.
+    #[prost(string, repeated, tag = "1")]
+    pub names: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// A pattern for all of the name after the listing's prefix.
+    #[prost(string, optional, tag = "2")]
+    pub path: ::core::option::Option<::prost::alloc::string::String>,
+    #[prost(bool, tag = "3")]
+    pub ignore_case: bool,
+    /// In bytes.
+    #[prost(uint64, optional, tag = "4")]
+    pub larger_than: ::core::option::Option<u64>,
+    #[prost(uint64, optional, tag = "5")]
+    pub smaller_than: ::core::option::Option<u64>,
+    /// In microseconds since 1970.
+    #[prost(uint64, optional, tag = "6")]
+    pub modified_after: ::core::option::Option<u64>,
+    #[prost(uint64, optional, tag = "7")]
+    pub modified_before: ::core::option::Option<u64>,
+    /// Requires `tags` in the query.
+    #[prost(message, repeated, tag = "8")]
+    pub tags: ::prost::alloc::vec::Vec<TagCondition>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TagCondition {
+    #[prost(string, tag = "1")]
+    pub key: ::prost::alloc::string::String,
+    /// Absent for any value.
+    #[prost(string, optional, tag = "2")]
+    pub value: ::core::option::Option<::prost::alloc::string::String>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Ranking {
+    #[prost(enumeration = "ObjectOrder", tag = "1")]
+    pub order: i32,
+    /// The number of rows to keep. If the query's limit is lower, a page ends when it is full.
+    #[prost(uint32, tag = "2")]
+    pub count: u32,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ListedObject {
@@ -2049,6 +2113,27 @@ pub struct StoreObjectRequest {
     /// 0, unless an attempt with inline data under the same request id got no response.
     #[prost(fixed64, tag = "21")]
     pub first_sent: u64,
+    #[prost(message, optional, tag = "22")]
+    pub moved_from: ::core::option::Option<MovedFrom>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FindCommitRequest {
+    #[prost(string, tag = "1")]
+    pub account: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub container: ::prost::alloc::string::String,
+    /// The ids that the attempts use, each after the rejection of the one before.
+    #[prost(bytes = "vec", repeated, tag = "3")]
+    pub request_ids: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FindCommitResponse {
+    /// The response to the attempt that succeeded, if one did.
+    #[prost(message, optional, tag = "1")]
+    pub commit: ::core::option::Option<CommitResponse>,
+    /// Otherwise the position of the first id without a recorded response, if there is one.
+    #[prost(uint32, optional, tag = "2")]
+    pub unused: ::core::option::Option<u32>,
 }
 /// The data of a small object.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2797,6 +2882,41 @@ pub mod check_chunks_response {
         pub positions: u32,
     }
 }
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum ObjectOrder {
+    Unspecified = 0,
+    Largest = 1,
+    Smallest = 2,
+    Newest = 3,
+    Oldest = 4,
+}
+impl ObjectOrder {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "OBJECT_ORDER_UNSPECIFIED",
+            Self::Largest => "OBJECT_ORDER_LARGEST",
+            Self::Smallest => "OBJECT_ORDER_SMALLEST",
+            Self::Newest => "OBJECT_ORDER_NEWEST",
+            Self::Oldest => "OBJECT_ORDER_OLDEST",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "OBJECT_ORDER_UNSPECIFIED" => Some(Self::Unspecified),
+            "OBJECT_ORDER_LARGEST" => Some(Self::Largest),
+            "OBJECT_ORDER_SMALLEST" => Some(Self::Smallest),
+            "OBJECT_ORDER_NEWEST" => Some(Self::Newest),
+            "OBJECT_ORDER_OLDEST" => Some(Self::Oldest),
+            _ => None,
+        }
+    }
+}
 /// The effect of a commit on an existing current version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
@@ -3127,6 +3247,18 @@ pub mod metadata_client {
             client::unary(
                 &mut self.inner,
                 "/cairn.v1.Metadata/StoreSmall",
+                request.into_request(),
+            )
+        }
+        /// Looks up the recorded response to an earlier attempt of a rename, whose retry finds no source.
+        /// Needs feature level 15.
+        pub fn find_commit(
+            &mut self,
+            request: impl tonic::IntoRequest<super::FindCommitRequest>,
+        ) -> UnaryCall<'_, super::FindCommitResponse> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/FindCommit",
                 request.into_request(),
             )
         }
@@ -3569,6 +3701,12 @@ pub mod metadata_server {
             &self,
             request: tonic::Request<super::StoreSmallRequest>,
         ) -> tonic::Result<tonic::Response<super::SmallResponse>>;
+        /// Looks up the recorded response to an earlier attempt of a rename, whose retry finds no source.
+        /// Needs feature level 15.
+        async fn find_commit(
+            &self,
+            request: tonic::Request<super::FindCommitRequest>,
+        ) -> tonic::Result<tonic::Response<super::FindCommitResponse>>;
         /// Permanently prevents a blob from being committed. Returns ALREADY_EXISTS (kind conflict) if it
         /// was committed.
         async fn abort(
@@ -3828,6 +3966,9 @@ pub mod metadata_server {
                 }
                 "/cairn.v1.Metadata/StoreSmall" => {
                     call.unary(|service, request| service.store_small(request))
+                }
+                "/cairn.v1.Metadata/FindCommit" => {
+                    call.unary(|service, request| service.find_commit(request))
                 }
                 "/cairn.v1.Metadata/Abort" => {
                     call.unary(|service, request| service.abort(request))
@@ -6321,6 +6462,8 @@ pub struct CompleteUploadRequest {
     pub delete_at: ::core::option::Option<u64>,
     #[prost(message, optional, tag = "11")]
     pub cause: ::core::option::Option<Cause>,
+    #[prost(message, optional, tag = "12")]
+    pub moved_from: ::core::option::Option<MovedFrom>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AbortUploadRequest {
@@ -10394,30 +10537,58 @@ pub struct ShareLink {
     /// Seconds since 1970.
     #[prost(uint64, tag = "7")]
     pub expires: u64,
+    /// The access key that has made the link.
+    #[prost(string, optional, tag = "8")]
+    pub key: ::core::option::Option<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct PutShareLinkRequest {
-    #[prost(bytes = "vec", tag = "1")]
-    pub request_id: ::prost::alloc::vec::Vec<u8>,
+pub struct CreateShareLinkRequest {
+    #[prost(string, tag = "1")]
+    pub account: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub container: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub object: ::prost::alloc::string::String,
+    /// The lifetime.
+    #[prost(uint64, tag = "4")]
+    pub seconds: u64,
+    /// Like <https://s3.example:9000.> Absent: the S3 address of the server that answers.
+    #[prost(string, optional, tag = "5")]
+    pub s3_url: ::core::option::Option<::prost::alloc::string::String>,
+    /// Whether browsers should read the object as UTF-8, if it is a text that names no charset.
+    #[prost(bool, tag = "6")]
+    pub is_utf8: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CreateShareLinkResponse {
+    #[prost(string, tag = "1")]
+    pub url: ::prost::alloc::string::String,
     #[prost(message, optional, tag = "2")]
     pub link: ::core::option::Option<ShareLink>,
+    /// False below feature level 15, where a link cannot be listed or ended.
+    #[prost(bool, tag = "3")]
+    pub is_recorded: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct DeleteShareLinkRequest {
-    #[prost(bytes = "vec", tag = "1")]
-    pub request_id: ::prost::alloc::vec::Vec<u8>,
-    #[prost(message, optional, tag = "2")]
-    pub principal: ::core::option::Option<IdentityName>,
-    #[prost(string, tag = "3")]
-    pub id: ::prost::alloc::string::String,
-}
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ListShareLinksRequest {
-    #[prost(message, optional, tag = "1")]
-    pub principal: ::core::option::Option<IdentityName>,
+pub struct ShareLinkQuery {
+    /// The user who has made the links. Absent: the caller. Only operators may name another.
+    #[prost(string, optional, tag = "1")]
+    pub creator: ::core::option::Option<::prost::alloc::string::String>,
     /// Only the link with this ID.
     #[prost(string, optional, tag = "2")]
     pub id: ::core::option::Option<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct HasShareLinkRequest {
+    #[prost(message, optional, tag = "1")]
+    pub principal: ::core::option::Option<IdentityName>,
+    #[prost(string, tag = "2")]
+    pub id: ::prost::alloc::string::String,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct HasShareLinkResponse {
+    #[prost(bool, tag = "1")]
+    pub exists: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ShareLinks {
@@ -10954,7 +11125,40 @@ pub mod iam_client {
                 request.into_request(),
             )
         }
-        /// The console's logouts and share links, for gateways. They need feature level 15.
+        /// Signs a presigned URL for one object with a new temporary key, which has the caller's rights.
+        pub fn create_share_link(
+            &mut self,
+            request: impl tonic::IntoRequest<super::CreateShareLinkRequest>,
+        ) -> UnaryCall<'_, super::CreateShareLinkResponse> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/CreateShareLink",
+                request.into_request(),
+            )
+        }
+        /// Lists the links that have not expired. An access key reaches only the links that it has made.
+        pub fn list_share_links(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ShareLinkQuery>,
+        ) -> UnaryCall<'_, super::ShareLinks> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/ListShareLinks",
+                request.into_request(),
+            )
+        }
+        /// Ends the link with the query's ID, and returns it.
+        pub fn end_share_link(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ShareLinkQuery>,
+        ) -> UnaryCall<'_, super::ShareLink> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/EndShareLink",
+                request.into_request(),
+            )
+        }
+        /// The records of logouts and share links, for gateways. They need feature level 15.
         pub fn end_login(
             &mut self,
             request: impl tonic::IntoRequest<super::EndLoginRequest>,
@@ -10975,33 +11179,13 @@ pub mod iam_client {
                 request.into_request(),
             )
         }
-        pub fn put_share_link(
+        pub fn has_share_link(
             &mut self,
-            request: impl tonic::IntoRequest<super::PutShareLinkRequest>,
-        ) -> UnaryCall<'_, super::Empty> {
+            request: impl tonic::IntoRequest<super::HasShareLinkRequest>,
+        ) -> UnaryCall<'_, super::HasShareLinkResponse> {
             client::unary(
                 &mut self.inner,
-                "/cairn.v1.Iam/PutShareLink",
-                request.into_request(),
-            )
-        }
-        pub fn delete_share_link(
-            &mut self,
-            request: impl tonic::IntoRequest<super::DeleteShareLinkRequest>,
-        ) -> UnaryCall<'_, super::Empty> {
-            client::unary(
-                &mut self.inner,
-                "/cairn.v1.Iam/DeleteShareLink",
-                request.into_request(),
-            )
-        }
-        pub fn list_share_links(
-            &mut self,
-            request: impl tonic::IntoRequest<super::ListShareLinksRequest>,
-        ) -> UnaryCall<'_, super::ShareLinks> {
-            client::unary(
-                &mut self.inner,
-                "/cairn.v1.Iam/ListShareLinks",
+                "/cairn.v1.Iam/HasShareLink",
                 request.into_request(),
             )
         }
@@ -11087,7 +11271,22 @@ pub mod iam_server {
             &self,
             request: tonic::Request<super::DeleteKmsKeyRequest>,
         ) -> tonic::Result<tonic::Response<super::Empty>>;
-        /// The console's logouts and share links, for gateways. They need feature level 15.
+        /// Signs a presigned URL for one object with a new temporary key, which has the caller's rights.
+        async fn create_share_link(
+            &self,
+            request: tonic::Request<super::CreateShareLinkRequest>,
+        ) -> tonic::Result<tonic::Response<super::CreateShareLinkResponse>>;
+        /// Lists the links that have not expired. An access key reaches only the links that it has made.
+        async fn list_share_links(
+            &self,
+            request: tonic::Request<super::ShareLinkQuery>,
+        ) -> tonic::Result<tonic::Response<super::ShareLinks>>;
+        /// Ends the link with the query's ID, and returns it.
+        async fn end_share_link(
+            &self,
+            request: tonic::Request<super::ShareLinkQuery>,
+        ) -> tonic::Result<tonic::Response<super::ShareLink>>;
+        /// The records of logouts and share links, for gateways. They need feature level 15.
         async fn end_login(
             &self,
             request: tonic::Request<super::EndLoginRequest>,
@@ -11096,18 +11295,10 @@ pub mod iam_server {
             &self,
             request: tonic::Request<super::ConsoleLogin>,
         ) -> tonic::Result<tonic::Response<super::IsLoggedOutResponse>>;
-        async fn put_share_link(
+        async fn has_share_link(
             &self,
-            request: tonic::Request<super::PutShareLinkRequest>,
-        ) -> tonic::Result<tonic::Response<super::Empty>>;
-        async fn delete_share_link(
-            &self,
-            request: tonic::Request<super::DeleteShareLinkRequest>,
-        ) -> tonic::Result<tonic::Response<super::Empty>>;
-        async fn list_share_links(
-            &self,
-            request: tonic::Request<super::ListShareLinksRequest>,
-        ) -> tonic::Result<tonic::Response<super::ShareLinks>>;
+            request: tonic::Request<super::HasShareLinkRequest>,
+        ) -> tonic::Result<tonic::Response<super::HasShareLinkResponse>>;
     }
     /// The calls with RIGHT_KNOWN serve operators. Other users reach only their own account, and need the
     /// actions of IAM (`crates/meta/src/service/auth/service_needs.rs`).
@@ -11196,20 +11387,23 @@ pub mod iam_server {
                 "/cairn.v1.Iam/DeleteKmsKey" => {
                     call.unary(|service, request| service.delete_kms_key(request))
                 }
+                "/cairn.v1.Iam/CreateShareLink" => {
+                    call.unary(|service, request| service.create_share_link(request))
+                }
+                "/cairn.v1.Iam/ListShareLinks" => {
+                    call.unary(|service, request| service.list_share_links(request))
+                }
+                "/cairn.v1.Iam/EndShareLink" => {
+                    call.unary(|service, request| service.end_share_link(request))
+                }
                 "/cairn.v1.Iam/EndLogin" => {
                     call.unary(|service, request| service.end_login(request))
                 }
                 "/cairn.v1.Iam/IsLoggedOut" => {
                     call.unary(|service, request| service.is_logged_out(request))
                 }
-                "/cairn.v1.Iam/PutShareLink" => {
-                    call.unary(|service, request| service.put_share_link(request))
-                }
-                "/cairn.v1.Iam/DeleteShareLink" => {
-                    call.unary(|service, request| service.delete_share_link(request))
-                }
-                "/cairn.v1.Iam/ListShareLinks" => {
-                    call.unary(|service, request| service.list_share_links(request))
+                "/cairn.v1.Iam/HasShareLink" => {
+                    call.unary(|service, request| service.has_share_link(request))
                 }
                 _ => call.unimplemented(),
             }
@@ -13092,6 +13286,8 @@ crate::rpc::impl_payload!(ContainerRequest);
 crate::rpc::impl_payload!(CreateAccessKeyRequest);
 crate::rpc::impl_payload!(CreateAccountRequest);
 crate::rpc::impl_payload!(CreateContainerRequest);
+crate::rpc::impl_payload!(CreateShareLinkRequest);
+crate::rpc::impl_payload!(CreateShareLinkResponse);
 crate::rpc::impl_payload!(CreateSnapshotRequest);
 crate::rpc::impl_payload!(CreateSnapshotResponse);
 crate::rpc::impl_payload!(CreateTokenRequest);
@@ -13112,7 +13308,6 @@ crate::rpc::impl_payload!(DeleteObjectRequest);
 crate::rpc::impl_payload!(DeleteObjectResponse);
 crate::rpc::impl_payload!(DeleteObjectsRequest);
 crate::rpc::impl_payload!(DeleteObjectsResponse);
-crate::rpc::impl_payload!(DeleteShareLinkRequest);
 crate::rpc::impl_payload!(DeleteUserRequest);
 crate::rpc::impl_payload!(DescribeChunkResponse);
 crate::rpc::impl_payload!(DescribeObjectRequest);
@@ -13130,6 +13325,8 @@ crate::rpc::impl_payload!(EventsDoneRequest);
 crate::rpc::impl_payload!(ExportPart);
 crate::rpc::impl_payload!(FindAccessKeyRequest);
 crate::rpc::impl_payload!(FindAccessKeyResponse);
+crate::rpc::impl_payload!(FindCommitRequest);
+crate::rpc::impl_payload!(FindCommitResponse);
 crate::rpc::impl_payload!(FindContainersRequest);
 crate::rpc::impl_payload!(FindContainersResponse);
 crate::rpc::impl_payload!(FindDeletionRequest);
@@ -13152,6 +13349,8 @@ crate::rpc::impl_payload!(GetTraceRequest);
 crate::rpc::impl_payload!(GetUpkeepRequest);
 crate::rpc::impl_payload!(GetUsageRequest);
 crate::rpc::impl_payload!(GroupsReport);
+crate::rpc::impl_payload!(HasShareLinkRequest);
+crate::rpc::impl_payload!(HasShareLinkResponse);
 crate::rpc::impl_payload!(HealDataRequest);
 crate::rpc::impl_payload!(HeartbeatRequest);
 crate::rpc::impl_payload!(HeartbeatResponse);
@@ -13202,7 +13401,6 @@ crate::rpc::impl_payload!(ListObjectsResponse);
 crate::rpc::impl_payload!(ListPartsRequest);
 crate::rpc::impl_payload!(ListPartsResponse);
 crate::rpc::impl_payload!(ListReplicationsRequest);
-crate::rpc::impl_payload!(ListShareLinksRequest);
 crate::rpc::impl_payload!(ListSharedRequest);
 crate::rpc::impl_payload!(ListSitesRequest);
 crate::rpc::impl_payload!(ListSnapshotRequest);
@@ -13251,7 +13449,6 @@ crate::rpc::impl_payload!(PutDocumentRequest);
 crate::rpc::impl_payload!(PutIdentityRequest);
 crate::rpc::impl_payload!(PutKmsKeyRequest);
 crate::rpc::impl_payload!(PutMasterKeyRequest);
-crate::rpc::impl_payload!(PutShareLinkRequest);
 crate::rpc::impl_payload!(PutUserRequest);
 crate::rpc::impl_payload!(RaftMessage);
 crate::rpc::impl_payload!(RaiseLevelRequest);
@@ -13310,6 +13507,8 @@ crate::rpc::impl_payload!(SetVolumeRequest);
 crate::rpc::impl_payload!(SetWorkerRequest);
 crate::rpc::impl_payload!(SetWorkerResponse);
 crate::rpc::impl_payload!(SetsReport);
+crate::rpc::impl_payload!(ShareLink);
+crate::rpc::impl_payload!(ShareLinkQuery);
 crate::rpc::impl_payload!(ShareLinks);
 crate::rpc::impl_payload!(SharedRequest);
 crate::rpc::impl_payload!(ShowBucketSiteRequest);

@@ -180,6 +180,13 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 decode: decode::<crate::v1::StoreSmallRequest>,
             },
             Rpc {
+                name: "FindCommit",
+                right: Right::Daemon,
+                action: Action::CairnDaemon,
+                effect: Effect::Step,
+                decode: decode::<crate::v1::FindCommitRequest>,
+            },
+            Rpc {
                 name: "Abort",
                 right: Right::Write,
                 action: Action::PutObject,
@@ -1348,6 +1355,27 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 decode: decode::<crate::v1::DeleteKmsKeyRequest>,
             },
             Rpc {
+                name: "CreateShareLink",
+                right: Right::Read,
+                action: Action::GetObject,
+                effect: Effect::Write,
+                decode: decode::<crate::v1::CreateShareLinkRequest>,
+            },
+            Rpc {
+                name: "ListShareLinks",
+                right: Right::Known,
+                action: Action::CairnListShareLinks,
+                effect: Effect::Read,
+                decode: decode::<crate::v1::ShareLinkQuery>,
+            },
+            Rpc {
+                name: "EndShareLink",
+                right: Right::Known,
+                action: Action::CairnEndShareLink,
+                effect: Effect::Write,
+                decode: decode::<crate::v1::ShareLinkQuery>,
+            },
+            Rpc {
                 name: "EndLogin",
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
@@ -1362,25 +1390,11 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 decode: decode::<crate::v1::ConsoleLogin>,
             },
             Rpc {
-                name: "PutShareLink",
+                name: "HasShareLink",
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
-                decode: decode::<crate::v1::PutShareLinkRequest>,
-            },
-            Rpc {
-                name: "DeleteShareLink",
-                right: Right::Daemon,
-                action: Action::CairnDaemon,
-                effect: Effect::Step,
-                decode: decode::<crate::v1::DeleteShareLinkRequest>,
-            },
-            Rpc {
-                name: "ListShareLinks",
-                right: Right::Daemon,
-                action: Action::CairnDaemon,
-                effect: Effect::Step,
-                decode: decode::<crate::v1::ListShareLinksRequest>,
+                decode: decode::<crate::v1::HasShareLinkRequest>,
             },
         ],
     ),
@@ -1753,6 +1767,17 @@ impl ResourceNames for crate::v1::CreateContainerRequest {
         Some(&self.container)
     }
 }
+impl ResourceNames for crate::v1::CreateShareLinkRequest {
+    fn account(&self) -> Option<&str> {
+        Some(&self.account)
+    }
+    fn container(&self) -> Option<&str> {
+        Some(&self.container)
+    }
+    fn object(&self) -> Option<&str> {
+        Some(&self.object)
+    }
+}
 impl ResourceNames for crate::v1::CreateSnapshotRequest {
     fn account(&self) -> Option<&str> {
         Some(&self.account)
@@ -1817,7 +1842,6 @@ impl ResourceNames for crate::v1::DeleteObjectsRequest {
         Some(&self.container)
     }
 }
-impl ResourceNames for crate::v1::DeleteShareLinkRequest {}
 impl ResourceNames for crate::v1::DeleteUserRequest {}
 impl ResourceNames for crate::v1::DescribeObjectRequest {
     fn account(&self) -> Option<&str> {
@@ -1871,6 +1895,7 @@ impl ResourceNames for crate::v1::EventsDoneRequest {
     }
 }
 impl ResourceNames for crate::v1::FindAccessKeyRequest {}
+impl ResourceNames for crate::v1::FindCommitRequest {}
 impl ResourceNames for crate::v1::FindContainersRequest {
     fn account(&self) -> Option<&str> {
         Some(&self.account)
@@ -1927,6 +1952,7 @@ impl ResourceNames for crate::v1::GetTraceRequest {
 }
 impl ResourceNames for crate::v1::GetUpkeepRequest {}
 impl ResourceNames for crate::v1::GetUsageRequest {}
+impl ResourceNames for crate::v1::HasShareLinkRequest {}
 impl ResourceNames for crate::v1::HealDataRequest {}
 impl ResourceNames for crate::v1::HeartbeatRequest {}
 impl ResourceNames for crate::v1::IdentifyRequest {}
@@ -2010,7 +2036,6 @@ impl ResourceNames for crate::v1::ListPartsRequest {
     }
 }
 impl ResourceNames for crate::v1::ListReplicationsRequest {}
-impl ResourceNames for crate::v1::ListShareLinksRequest {}
 impl ResourceNames for crate::v1::ListSharedRequest {}
 impl ResourceNames for crate::v1::ListSitesRequest {}
 impl ResourceNames for crate::v1::ListSnapshotRequest {
@@ -2142,7 +2167,6 @@ impl ResourceNames for crate::v1::PutDocumentRequest {
 impl ResourceNames for crate::v1::PutIdentityRequest {}
 impl ResourceNames for crate::v1::PutKmsKeyRequest {}
 impl ResourceNames for crate::v1::PutMasterKeyRequest {}
-impl ResourceNames for crate::v1::PutShareLinkRequest {}
 impl ResourceNames for crate::v1::PutUserRequest {}
 impl ResourceNames for crate::v1::RaftMessage {}
 impl ResourceNames for crate::v1::RaiseLevelRequest {}
@@ -2239,6 +2263,7 @@ impl ResourceNames for crate::v1::SetSecretKeyRequest {}
 impl ResourceNames for crate::v1::SetSuspendedRequest {}
 impl ResourceNames for crate::v1::SetVolumeRequest {}
 impl ResourceNames for crate::v1::SetWorkerRequest {}
+impl ResourceNames for crate::v1::ShareLinkQuery {}
 impl ResourceNames for crate::v1::SharedRequest {}
 impl ResourceNames for crate::v1::ShowBucketSiteRequest {}
 impl ResourceNames for crate::v1::ShowClaimRequest {}
@@ -2382,7 +2407,8 @@ macro_rules! impl_for_requests_without_extra_checks {
         $crate::v1::ClaimRecoveredRequest {} impl $name for $crate::v1::CommitRequest {}
         impl $name for $crate::v1::ConfirmClockRequest {} impl $name for
         $crate::v1::ConsoleLogin {} impl $name for $crate::v1::CreateAccessKeyRequest {}
-        impl $name for $crate::v1::CreateTokenRequest {} impl $name for
+        impl $name for $crate::v1::CreateShareLinkRequest {} impl $name for
+        $crate::v1::CreateTokenRequest {} impl $name for
         $crate::v1::DeleteAccessKeyRequest {} impl $name for
         $crate::v1::DeleteAccountRequest {} impl $name for
         $crate::v1::DeleteChunksRequest {} impl $name for
@@ -2391,7 +2417,6 @@ macro_rules! impl_for_requests_without_extra_checks {
         $crate::v1::DeleteIdentityRequest {} impl $name for
         $crate::v1::DeleteKmsKeyRequest {} impl $name for $crate::v1::DeleteObjectRequest
         {} impl $name for $crate::v1::DeleteObjectsRequest {} impl $name for
-        $crate::v1::DeleteShareLinkRequest {} impl $name for
         $crate::v1::DeleteUserRequest {} impl $name for
         $crate::v1::DiscardSnapshotRequest {} impl $name for
         $crate::v1::DrainObjectRequest {} impl $name for $crate::v1::DropImportedRequest
@@ -2399,7 +2424,8 @@ macro_rules! impl_for_requests_without_extra_checks {
         $crate::v1::DueJobsRequest {} impl $name for $crate::v1::Empty {} impl $name for
         $crate::v1::EndLoginRequest {} impl $name for $crate::v1::Era {} impl $name for
         $crate::v1::EventsDoneRequest {} impl $name for $crate::v1::FindAccessKeyRequest
-        {} impl $name for $crate::v1::FindContainersRequest {} impl $name for
+        {} impl $name for $crate::v1::FindCommitRequest {} impl $name for
+        $crate::v1::FindContainersRequest {} impl $name for
         $crate::v1::FindDeletionRequest {} impl $name for
         $crate::v1::FinishRecoveryRequest {} impl $name for
         $crate::v1::FlushContainerRequest {} impl $name for $crate::v1::GatewayStatus {}
@@ -2409,15 +2435,15 @@ macro_rules! impl_for_requests_without_extra_checks {
         impl $name for $crate::v1::GetMapRequest {} impl $name for
         $crate::v1::GetRecoveryRequest {} impl $name for $crate::v1::GetStatusRequest {}
         impl $name for $crate::v1::GetUpkeepRequest {} impl $name for
-        $crate::v1::GetUsageRequest {} impl $name for $crate::v1::HealDataRequest {} impl
-        $name for $crate::v1::HeartbeatRequest {} impl $name for
-        $crate::v1::IdentifyRequest {} impl $name for $crate::v1::IdentityName {} impl
-        $name for $crate::v1::ImportSmallRequest {} impl $name for
-        $crate::v1::ImportVersionRequest {} impl $name for
-        $crate::v1::IsAccountSuspendedRequest {} impl $name for $crate::v1::JoinRequest
-        {} impl $name for $crate::v1::KeepContentRequest {} impl $name for
-        $crate::v1::KeyProofRequest {} impl $name for $crate::v1::LinkReport {} impl
-        $name for $crate::v1::ListAccessKeysRequest {} impl $name for
+        $crate::v1::GetUsageRequest {} impl $name for $crate::v1::HasShareLinkRequest {}
+        impl $name for $crate::v1::HealDataRequest {} impl $name for
+        $crate::v1::HeartbeatRequest {} impl $name for $crate::v1::IdentifyRequest {}
+        impl $name for $crate::v1::IdentityName {} impl $name for
+        $crate::v1::ImportSmallRequest {} impl $name for $crate::v1::ImportVersionRequest
+        {} impl $name for $crate::v1::IsAccountSuspendedRequest {} impl $name for
+        $crate::v1::JoinRequest {} impl $name for $crate::v1::KeepContentRequest {} impl
+        $name for $crate::v1::KeyProofRequest {} impl $name for $crate::v1::LinkReport {}
+        impl $name for $crate::v1::ListAccessKeysRequest {} impl $name for
         $crate::v1::ListAccountsRequest {} impl $name for $crate::v1::ListChangesRequest
         {} impl $name for $crate::v1::ListChunksRequest {} impl $name for
         $crate::v1::ListContainersRequest {} impl $name for $crate::v1::ListEventsRequest
@@ -2429,9 +2455,8 @@ macro_rules! impl_for_requests_without_extra_checks {
         $crate::v1::ListNumberedAccountsRequest {} impl $name for
         $crate::v1::ListObjectsRequest {} impl $name for $crate::v1::ListPartsRequest {}
         impl $name for $crate::v1::ListReplicationsRequest {} impl $name for
-        $crate::v1::ListShareLinksRequest {} impl $name for $crate::v1::ListSharedRequest
-        {} impl $name for $crate::v1::ListSitesRequest {} impl $name for
-        $crate::v1::ListSnapshotRequest {} impl $name for
+        $crate::v1::ListSharedRequest {} impl $name for $crate::v1::ListSitesRequest {}
+        impl $name for $crate::v1::ListSnapshotRequest {} impl $name for
         $crate::v1::ListSuspendedAccountsRequest {} impl $name for
         $crate::v1::ListUnclaimedRequest {} impl $name for $crate::v1::ListUploadsRequest
         {} impl $name for $crate::v1::ListUsersRequest {} impl $name for
@@ -2449,11 +2474,10 @@ macro_rules! impl_for_requests_without_extra_checks {
         $crate::v1::PurgeContainerRequest {} impl $name for
         $crate::v1::PutDocumentRequest {} impl $name for $crate::v1::PutIdentityRequest
         {} impl $name for $crate::v1::PutKmsKeyRequest {} impl $name for
-        $crate::v1::PutMasterKeyRequest {} impl $name for $crate::v1::PutShareLinkRequest
-        {} impl $name for $crate::v1::PutUserRequest {} impl $name for
-        $crate::v1::RaftMessage {} impl $name for $crate::v1::RaiseLevelRequest {} impl
-        $name for $crate::v1::ReadIndexRequest {} impl $name for
-        $crate::v1::ReadPartitionsRequest {} impl $name for
+        $crate::v1::PutMasterKeyRequest {} impl $name for $crate::v1::PutUserRequest {}
+        impl $name for $crate::v1::RaftMessage {} impl $name for
+        $crate::v1::RaiseLevelRequest {} impl $name for $crate::v1::ReadIndexRequest {}
+        impl $name for $crate::v1::ReadPartitionsRequest {} impl $name for
         $crate::v1::RebuildChunkRequest {} impl $name for
         $crate::v1::RecordDataCheckRequest {} impl $name for $crate::v1::RecordJobRequest
         {} impl $name for $crate::v1::RecordMirrorHashRequest {} impl $name for
@@ -2480,10 +2504,11 @@ macro_rules! impl_for_requests_without_extra_checks {
         $crate::v1::SetReplicationRequest {} impl $name for
         $crate::v1::SetSecretKeyRequest {} impl $name for $crate::v1::SetSuspendedRequest
         {} impl $name for $crate::v1::SetVolumeRequest {} impl $name for
-        $crate::v1::SetWorkerRequest {} impl $name for $crate::v1::SharedRequest {} impl
-        $name for $crate::v1::ShowBucketSiteRequest {} impl $name for
-        $crate::v1::ShowClaimRequest {} impl $name for $crate::v1::ShowJobsRequest {}
-        impl $name for $crate::v1::ShowPolicyChangeRequest {} impl $name for
+        $crate::v1::SetWorkerRequest {} impl $name for $crate::v1::ShareLinkQuery {} impl
+        $name for $crate::v1::SharedRequest {} impl $name for
+        $crate::v1::ShowBucketSiteRequest {} impl $name for $crate::v1::ShowClaimRequest
+        {} impl $name for $crate::v1::ShowJobsRequest {} impl $name for
+        $crate::v1::ShowPolicyChangeRequest {} impl $name for
         $crate::v1::ShowReplicationRequest {} impl $name for
         $crate::v1::ShowReplicationStateRequest {} impl $name for
         $crate::v1::SnapshotPart {} impl $name for $crate::v1::StagePageRequest {} impl

@@ -146,6 +146,11 @@ pub fn copy_of(
     }
 }
 
+/// A rename within a bucket.
+pub fn rename(source: &str, target: &str) -> String {
+    format!("rename of {source} to {target}")
+}
+
 /// The expiry of an object or an access key, in seconds since 1970.
 pub fn expiry(at: Option<u64>) -> String {
     at.map_or_else(|| "expiry none".to_owned(), |at| format!("expiry {}", time::iso(at)))

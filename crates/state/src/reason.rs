@@ -742,6 +742,8 @@ reasons! {
         );
     TooManyShareLinks { max: usize } => Conflict, User,
         format!("the limit of {max} share links is reached: end some under Access, or wait until they expire");
+    RenameSourceChanged { object: ObjectName } => Conflict, Object,
+        format!("{object} was changed while it was renamed: try again");
 }
 
 impl Reason {

@@ -36,6 +36,7 @@ mod random;
 mod recovery;
 mod reencoding;
 mod rejections;
+mod renames;
 mod replication;
 mod requests;
 mod revisions;

@@ -138,6 +138,7 @@ calls! {
     update_object: UpdateObjectRequest => Empty;
     store_object: StoreObjectRequest => CommitResponse with quota_account, writer;
     store_small: StoreSmallRequest => SmallResponse with quota_account, writer;
+    find_commit: FindCommitRequest => FindCommitResponse;
     remove_object: RemoveObjectRequest => Removal with writer;
     remove_objects: RemoveObjectsRequest => RemoveObjectsResponse with denied_items, writer;
     make_current: MakeCurrentRequest => CommitResponse with quota_account;
@@ -281,9 +282,10 @@ calls! {
     put_kms_key: PutKmsKeyRequest => KmsKey;
     end_login: EndLoginRequest => Empty;
     is_logged_out: ConsoleLogin => IsLoggedOutResponse;
-    put_share_link: PutShareLinkRequest => Empty;
-    delete_share_link: DeleteShareLinkRequest => Empty;
-    #[lists] list_share_links: ListShareLinksRequest => ShareLinks;
+    create_share_link: CreateShareLinkRequest => CreateShareLinkResponse with extensions;
+    #[lists] list_share_links: ShareLinkQuery => ShareLinks with extensions;
+    end_share_link: ShareLinkQuery => ShareLink with extensions;
+    has_share_link: HasShareLinkRequest => HasShareLinkResponse;
 }
 
 calls! {

@@ -3,7 +3,7 @@
 //!
 //! The Raft log stores these types, so add variants only at the end.
 
-use crate::Version;
+use crate::{ObjectName, Version};
 use serde::{Deserialize, Serialize};
 
 /// The protocol whose rules a request follows where S3 and Swift differ.
@@ -126,6 +126,17 @@ pub enum Condition {
     /// The version's tags, ACL, metadata and expiry have not changed after this date, in microseconds since 1970
     /// (feature level 15).
     UnchangedSince(u64),
+}
+
+/// The source of a rename, as it was read: an object of the same container, which the commit of the new version deletes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MovedFrom {
+    /// Its name.
+    pub object: ObjectName,
+    /// Its current version.
+    pub version: Version,
+    /// The date of that version's last modification, in microseconds since 1970.
+    pub modified: u64,
 }
 
 /// A version or delete marker in a response.

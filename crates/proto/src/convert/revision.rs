@@ -7,8 +7,8 @@ use crate::v1::{
     condition::{Flag, Kind},
 };
 use model::{
-    Condition, Error, Lookup, MAX_CONDITIONS, Precondition, Removal, Revision, Rules, Version,
-    VersionId, Which,
+    Condition, Error, Lookup, MAX_CONDITIONS, MovedFrom, Precondition, Removal, Revision, Rules,
+    Version, VersionId, Which,
 };
 
 /// Decodes the protocol rules; `None` if they are unspecified.
@@ -189,3 +189,5 @@ impl From<Revision> for v1::Revision {
 impl_wire!(Revision: TryFrom<v1::Revision>);
 
 convert!(Removal <=> v1::Removal { found, removed, marker, current });
+
+convert!(MovedFrom <=> v1::MovedFrom { object, version, modified });

@@ -19,6 +19,8 @@ impl Command {
             Self::ImportObject(command) if command.extras.timeline != Timeline::default() => {
                 level::TIMELINES
             }
+            Self::StoreObject(command) if command.extras.moved_from.is_some() => level::RENAMES,
+            Self::CompleteUpload(command) if command.moved_from.is_some() => level::RENAMES,
             Self::StoreObject(command) => conditions(&command.conditions),
             Self::RemoveObject(command) => conditions(&command.conditions),
             Self::MakeCurrent(command) => conditions(&command.conditions),

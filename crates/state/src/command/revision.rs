@@ -4,8 +4,8 @@
 use super::{Commit, CommitExtent, CommitMode, ImportBody};
 use model::{
     BlobId, Cause, Condition, ContainerId, ContentId, Description, DescriptionChanges, Grant, Hash,
-    JobId, Lock, ObjectName, PolicyName, Protection, Rules, SmallBytes, Timeline, Version,
-    VersionId, Which,
+    JobId, Lock, MovedFrom, ObjectName, PolicyName, Protection, Rules, SmallBytes, Timeline,
+    Version, VersionId, Which,
 };
 use serde::{Deserialize, Serialize};
 
@@ -46,7 +46,7 @@ pub struct StoreObject {
     /// How long the chunks of versions it replaces are kept, in microseconds.
     pub delete_grace: u64,
     /// Fields of later feature levels.
-    #[serde(with = "crate::added")]
+    #[serde(with = "crate::added::extensible")]
     pub extras: StoreExtras,
 }
 
@@ -57,6 +57,9 @@ pub struct StoreExtras {
     pub protection: Protection,
     /// The request, for the event.
     pub cause: Option<Cause>,
+    /// The object that the command deletes after the write, which makes it a rename (feature level 15).
+    #[serde(with = "crate::added")]
+    pub moved_from: Option<MovedFrom>,
 }
 
 /// The location of a new version's data.

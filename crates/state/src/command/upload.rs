@@ -4,7 +4,7 @@ use super::{Command, CommitExtent, CommitMode, ImportBody, Reserved};
 use crate::LogTime;
 use model::{
     BlobId, Cause, Checksum, Condition, ContainerId, ContentId, Description, Hash, JobId, Lock,
-    ObjectName, PolicyName, Protection, Rules, UploadId, UserName,
+    MovedFrom, ObjectName, PolicyName, Protection, Rules, UploadId, UserName,
 };
 use serde::{Deserialize, Serialize};
 
@@ -84,8 +84,9 @@ pub struct CompleteUpload {
     pub cause: Option<Cause>,
     /// How long the chunks of versions it replaces are kept, in microseconds.
     pub delete_grace: u64,
-    /// Always absent.
-    pub reserved: Option<Reserved>,
+    /// As [`StoreExtras::moved_from`](crate::StoreExtras::moved_from).
+    #[serde(with = "crate::added")]
+    pub moved_from: Option<MovedFrom>,
 }
 
 /// Parts of an upload as a writer saw them, in a form that fits into a log entry.

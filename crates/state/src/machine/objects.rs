@@ -8,6 +8,7 @@ pub(crate) mod lock;
 pub(crate) mod metadata;
 pub(crate) mod object;
 pub(crate) mod recent_deletion;
+pub(crate) mod rename;
 pub(crate) mod revisions;
 pub(crate) mod transition;
 pub(crate) mod truncate;

@@ -152,7 +152,7 @@ fn formats_of_later_levels_stay_as_they_are() {
         ["a353815c1caf2415", "6e6e2ba35b5b264c"],
         ["2fb83e3591fc1230", "3a0a46a73145e73a"],
         ["91694910b58103fa", "f8216442a28a12ce"],
-        ["b6e4fa2c554d0385", "ef2ff9b27bb79e07"],
+        ["37ca9c6a053ded6b", "4672d0b54ef3ee81"],
     ];
     assert_eq!(digests.collect::<Vec<_>>(), recorded);
 }

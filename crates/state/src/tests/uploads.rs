@@ -54,7 +54,7 @@ pub(super) fn complete(upload: UploadId, parts: &[(u32, BlobId)]) -> CompleteUpl
         delete_at: None,
         cause: None,
         delete_grace: 1000,
-        reserved: None,
+        moved_from: None,
     }
 }
 

@@ -1,8 +1,9 @@
 //! The lines of the audit log for one call.
 //!
-//! A call gets one line, and a request for many objects gets one for each object, or *item*. A `Need` is a policy
-//! action that the call requires. The `Effect` of the RPC decides the kind of the lines. A status call, and a *step*
-//! that a later call completes, get a line only if they are denied.
+//! A call gets one line, and a request for many objects gets one for each object, or *item*. A rename gets a second
+//! line for the deletion of its source. A `Need` is a policy action that the call requires. The `Effect` of the RPC
+//! decides the kind of the lines. A status call, and a *step* that a later call completes, get a line only if they are
+//! denied.
 
 use super::{
     match_message,
@@ -33,12 +34,16 @@ pub(super) struct AuditedCall<'a> {
     call: &'a SupervisedCall,
     request: &'a dyn ResourceNames,
     needs: &'a [Need<'a>],
+    /// The deletion of the source, if the call is a rename.
+    source_deletion: Option<&'a Need<'a>>,
     /// What the request changes in its target.
     pub(super) changes: Option<String>,
     /// The access key that tries to log in, and its user if the key exists.
     pub(super) claimed_key: Option<(String, Option<UserName>)>,
     /// The user whom a single-use token has logged in.
     redeemed_by: Option<UserName>,
+    /// The share link that the call has made or ended.
+    share_link: Option<v1::ShareLink>,
     /// Whether the handler has started and not yet returned.
     is_running: bool,
     /// Whether a line was recorded for this call.
@@ -57,9 +62,11 @@ impl<'a> AuditedCall<'a> {
             call,
             request,
             needs,
+            source_deletion: needs.iter().find(|need| need.is_on_source),
             changes: None,
             claimed_key: None,
             redeemed_by: None,
+            share_link: None,
             is_running: false,
             has_lines: false,
         }
@@ -99,6 +106,9 @@ impl<'a> AuditedCall<'a> {
         if let Some(redeemed) = response.downcast_ref::<v1::RedeemTokenResponse>() {
             self.redeemed_by = redeemed.user.parse().ok();
         }
+        let created = response.downcast_ref::<v1::CreateShareLinkResponse>();
+        self.share_link =
+            created.and_then(|it| it.link.as_ref()).or(response.downcast_ref()).cloned();
         for (need, result) in main_needs(self.needs).zip(item_results(response)) {
             match result.map_err(|failure| Error::from(failure.clone())) {
                 Ok(version) => self.record(need, Outcome::Ok, version, None),
@@ -156,7 +166,7 @@ impl<'a> AuditedCall<'a> {
         }
     }
 
-    /// Records one line, if the log wants it.
+    /// Records the lines of one item, or else of the whole call.
     fn record(
         &mut self,
         need: Option<&Need<'_>>,
@@ -165,6 +175,21 @@ impl<'a> AuditedCall<'a> {
         reason: Option<&str>,
     ) {
         let Some(kind) = self.kind(outcome) else { return };
+        self.record_line(kind, need, outcome, version, reason);
+        if let Some(deletion) = self.source_deletion {
+            self.record_line(Kind::Deletion, Some(deletion), outcome, None, reason);
+        }
+    }
+
+    /// Records one line, if the log wants it.
+    fn record_line(
+        &mut self,
+        kind: Kind,
+        need: Option<&Need<'_>>,
+        outcome: Outcome,
+        version: Option<u64>,
+        reason: Option<&str>,
+    ) {
         if !self.log.wants(kind, outcome) {
             return;
         }
@@ -235,6 +260,12 @@ impl<'a> AuditedCall<'a> {
         if let Some((key, user)) = &self.claimed_key {
             event = Event { key: Some(key), user: user.as_ref(), ..event };
         }
+        if let Some(link) = &self.share_link {
+            event.key = Some(&link.id);
+            event.account = Some(&link.account);
+            event.bucket = Some(&link.container);
+            event.object = Some(&link.object);
+        }
         self.log.record(&event);
         self.has_lines = true;
     }
@@ -249,7 +280,8 @@ impl Drop for AuditedCall<'_> {
 }
 
 /// The RPCs that the log calls by their names, because no action of S3 says what they did.
-const OWN_NAMES: [&str; 8] = [
+const OWN_NAMES: [&str; 9] = [
+    "CreateShareLink",
     "CheckChunks",
     "PurgeContainer",
     "FlushContainer",
@@ -317,6 +349,7 @@ fn target(request: &dyn Any) -> Option<String> {
         UpdateAccessKeyRequest => m.id.clone(),
         DeleteAccessKeyRequest => m.id.clone(),
         CreateTokenRequest => m.user.clone()?,
+        CreateShareLinkRequest => format!("valid for {} s", m.seconds),
         PutIdentityRequest => identity(&m.identity.as_ref()?.name)?,
         CheckAccessRequest => identity(&m.principal)?,
         DeleteIdentityRequest => identity(&m.name)?,

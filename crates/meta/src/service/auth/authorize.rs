@@ -31,7 +31,7 @@ use std::{any::Any, collections::BTreeMap, sync::Arc, time::Duration};
 use transport::{AdmittedCall, Claims, SupervisedCall, denied};
 
 /// The RPCs on a container that the directory's leader serves.
-const SERVED_BY_DIRECTORY: [&str; 2] = ["GetDataKey", "GenerateDataKey"];
+const SERVED_BY_DIRECTORY: [&str; 3] = ["GetDataKey", "GenerateDataKey", "CreateShareLink"];
 
 /// A user's call, with all that its authorization reads.
 pub(super) struct UserCall<'a> {
@@ -65,6 +65,9 @@ impl<'a> UserCall<'a> {
     /// Confines the caller to an account, and returns the call's resource; `None` if no action concerns an account or
     /// a bucket. Nothing of another account is looked up before this, so a denial does not reveal what exists.
     pub(super) async fn resource(&self) -> Result<Option<CallResource>, RequestError> {
+        if self.needs.concerns_share_links {
+            return Ok(None);
+        }
         let right = self.call.rpc.right;
         let reach = self.claims.role.reach();
         // For some calls, no Allow of a policy can replace the base role.
@@ -176,12 +179,14 @@ impl<'a> UserCall<'a> {
         other_buckets: &OtherBuckets<'_>,
     ) -> Result<DeniedItems, Error> {
         let mut denied_items = DeniedItems::new();
+        let without_data = Needs::default();
         for need in &self.needs.actions {
             let bucket = match need.bucket {
                 Some(other) => &other_buckets[other],
                 None => decider.bucket,
             };
-            let decision = BucketDecider { bucket, ..*decider }.check(need);
+            let needs = if need.is_on_source { &without_data } else { self.needs };
+            let decision = BucketDecider { bucket, needs, ..*decider }.check(need);
             if let Err(error) = decision {
                 let Some(item) = need.item else { return Err(error) };
                 denied_items.entry(item).or_insert(error);

@@ -47,6 +47,8 @@ pub(super) struct Need<'a> {
     pub(super) rewrites: bool,
     /// Whether only a bucket whose versioning is on or suspended needs the action.
     pub(super) if_versioned: bool,
+    /// Whether the action concerns the source of a rename, to which the request's data and preconditions do not apply.
+    pub(super) is_on_source: bool,
 }
 
 impl<'a> Need<'a> {
@@ -68,6 +70,7 @@ impl<'a> Need<'a> {
             item: None,
             if_versioned: false,
             rewrites: false,
+            is_on_source: false,
         }
     }
 
@@ -111,12 +114,17 @@ pub(super) struct Needs<'a> {
     pub(super) publishes: bool,
     /// Whether the request makes gateways decrypt objects, under any KMS key of the account.
     pub(super) decrypts: bool,
+    /// Whether the request lists or ends share links. That needs no role or Allow, and the handler selects the caller's.
+    pub(super) concerns_share_links: bool,
     pub(super) key: key_writes::KeyWrite<'a>,
 }
 
 impl<'a> Needs<'a> {
     /// The needs of a request from a caller with this highest right.
     pub(super) fn of(rpc: &Rpc, request: &'a dyn ResourceNames, highest_right: Right) -> Self {
+        if matches!(rpc.action, Action::CairnListShareLinks | Action::CairnEndShareLink) {
+            return Self { concerns_share_links: true, ..Self::default() };
+        }
         let mut needs = Self::default();
         let is_exception =
             needs.add_for_objects(request) || needs.add_for_containers(request, highest_right);

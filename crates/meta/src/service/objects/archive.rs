@@ -140,6 +140,10 @@ impl Services {
         quota_account: Option<AccountName>,
         writer: Writer,
     ) -> Result<CommandResponse, RequestError> {
+        if let Some(container) = renamed_in(&command) {
+            // Not even a gateway can archive the source within the same commit.
+            Writer::Native.check_discard(partition, container)?;
+        }
         let must_not_replace = match replaced_in(&command, writer) {
             Some(container) => writer.would_bypass_archive(partition, container)?,
             None => false,
@@ -153,6 +157,15 @@ impl Services {
             }
             result => result,
         }
+    }
+}
+
+/// The container in which a command renames an object.
+fn renamed_in(command: &Command) -> Option<&ContainerId> {
+    match command {
+        Command::StoreObject(it) if it.extras.moved_from.is_some() => Some(&it.container),
+        Command::CompleteUpload(it) if it.moved_from.is_some() => Some(&it.container),
+        _ => None,
     }
 }
 

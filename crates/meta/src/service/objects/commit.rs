@@ -13,6 +13,7 @@ use crate::{
 };
 use model::{
     AccountName, BlobId, ContainerId, ContentId, Encoding, Error, Extent, Metachunk, Method,
+    RequestId,
 };
 use proto::{
     convert::{
@@ -23,7 +24,7 @@ use proto::{
 };
 use state::{
     ChunkMapSource, Command, CommandResponse, Commit, CommitExtent, CommitMode, StagePage,
-    StoreExtras, StoreObject, VersionPayload,
+    StoreExtras, StoreObject, VersionPayload, read,
 };
 use std::mem::take;
 
@@ -146,8 +147,30 @@ impl Services {
             extras: StoreExtras {
                 protection: protection_from(message.protection)?,
                 cause: message.cause.map(TryInto::try_into).transpose()?,
+                moved_from: message.moved_from.map(TryInto::try_into).transpose()?,
             },
         })))
+    }
+
+    pub(crate) async fn find_commit(
+        &self,
+        message: v1::FindCommitRequest,
+    ) -> Result<v1::FindCommitResponse, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let view = self.node.partition_for_container(&container)?.linearizable_view().await?;
+        let mut unused = None;
+        for (position, id) in (0..).zip(&message.request_ids) {
+            match read::recorded_reply(&*view, &RequestId::try_from(&id[..])?)? {
+                None => unused = unused.or(Some(position)),
+                Some(Err(_rejection)) => {}
+                Some(Ok(_)) => {
+                    let reply = self.recorded_result(&*view, id).await?;
+                    let commit = reply.map(commit_response).transpose()?;
+                    return Ok(v1::FindCommitResponse { commit, unused: None });
+                }
+            }
+        }
+        Ok(v1::FindCommitResponse { commit: None, unused })
     }
 
     pub(crate) async fn abort(

@@ -187,6 +187,10 @@ impl Services {
         container: &Container,
         object: &v1::StoreObjectRequest,
     ) -> Result<(), Failure> {
+        // The commit of a rename checks the quota without the bytes of its source.
+        if object.moved_from.is_some() {
+            return Ok(());
+        }
         // Look up the version that the object replaces only if the object does not fit beside it.
         if check_quota(container, 0, object.size).is_ok() {
             return Ok(());

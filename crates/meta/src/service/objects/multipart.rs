@@ -143,7 +143,7 @@ impl Services {
             delete_at: message.delete_at,
             cause: message.cause.map(TryInto::try_into).transpose()?,
             delete_grace: self.delete_grace_micros(),
-            reserved: None,
+            moved_from: message.moved_from.map(TryInto::try_into).transpose()?,
         }));
         commit_response(
             self.propose_version(partition, &message.request_id, command, quota_account, writer)

@@ -29,7 +29,7 @@ use crate::{
         containers::{container, snapshot},
         objects::{
             commit::{self, VersionData},
-            lock,
+            lock, rename,
             revisions::{self, ObjectAddress},
         },
         validate,
@@ -224,7 +224,7 @@ pub(crate) fn complete(
     }
     commit::reject_append(command.mode)?;
     let object = ObjectAddress { container: &command.container, name: &command.object };
-    revisions::edit(cx, object, command.rules, |cx, revisions| {
+    let (store, stored) = revisions::edit(cx, object, command.rules, |cx, revisions| {
         let assembly = PartAssembly::check(cx, object, command.upload, &command.parts)?;
         let store = as_store(cx, command, revisions.container, assembly.bytes())?;
         validate::description(&store.description)?;
@@ -235,8 +235,10 @@ pub(crate) fn complete(
         if let Some(upload_writers) = shared {
             revisions.record_upload_writers(cx, stored.version, upload_writers)?;
         }
-        Ok(CommandResponse::Stored(stored))
-    })
+        Ok((store, stored))
+    })?;
+    rename::remove_source(cx, &store, &stored)?;
+    Ok(CommandResponse::Stored(stored))
 }
 
 /// If the upload was already completed with the same parts, the resulting version, as long as it exists.
@@ -290,7 +292,11 @@ fn as_store(
         delete_at: command.delete_at,
         lock,
         delete_grace: command.delete_grace,
-        extras: StoreExtras { protection, cause: command.cause.clone() },
+        extras: StoreExtras {
+            protection,
+            cause: command.cause.clone(),
+            moved_from: command.moved_from.clone(),
+        },
     })
 }
 

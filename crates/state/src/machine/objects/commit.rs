@@ -4,7 +4,7 @@
 //! While a container keeps versions, a new one is *numbered*; otherwise it is the *null revision*, with the id `null`.
 
 use super::{
-    condition, event, lock, recent_deletion,
+    condition, event, lock, recent_deletion, rename,
     revisions::{self, NextCurrent, ObjectAddress, ObjectRevisions},
 };
 use crate::{
@@ -87,7 +87,9 @@ pub(crate) fn store(
     command: &StoreObject,
 ) -> Result<CommandResponse, ApplyError> {
     reject_append(command.mode)?;
-    write(cx, command).map(CommandResponse::Stored)
+    let stored = write(cx, command)?;
+    rename::remove_source(cx, command, &stored)?;
+    Ok(CommandResponse::Stored(stored))
 }
 
 pub(crate) fn reject_append(mode: CommitMode) -> Result<(), Reason> {
@@ -208,8 +210,8 @@ pub(crate) fn create(
     let version = revisions.next_version(cx);
     remove_replaced(cx, command, revisions)?;
     let overhead = data.overhead(cx, command)?;
-    // Parts have counted against the quota since they were uploaded.
-    if !matches!(data, VersionData::Parts(_)) {
+    // Parts have counted against the quota since they were uploaded. A rename is checked once its source is deleted.
+    if !matches!(data, VersionData::Parts(_)) && command.extras.moved_from.is_none() {
         check_quota(revisions.container, command.size - overhead, used_before)?;
     }
 

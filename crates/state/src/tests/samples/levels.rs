@@ -60,6 +60,9 @@ pub(in crate::tests) fn partition_at(level: u32) -> TestPartition {
     if level == level::ENDED_LOGINS {
         partition.apply_ok(users::create("a:s", model::Role::Writer));
     }
+    if level == level::RENAMES {
+        crate::tests::renames::prepare_samples(&mut partition);
+    }
     partition
 }
 
@@ -111,6 +114,7 @@ pub(in crate::tests) fn commands_of_level(level: u32) -> Vec<Command> {
         15 => [
             vec![Command::FitDefaultPolicy("TWOCOPIES".parse().unwrap())],
             crate::tests::console::samples(),
+            crate::tests::renames::samples(),
         ]
         .concat(),
         _ => panic!("level {level} needs samples"),

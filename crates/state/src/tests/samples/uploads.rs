@@ -57,7 +57,7 @@ pub(super) fn commands() -> Vec<Command> {
     let from = read::volume_scan(&partition.memory, VOLUME).unwrap().unwrap().parts.unwrap();
     let to = Some(PartCursor { part: PartId { number: 2, ..from.part }, metachunk: 0 });
     let (found, _) = read::scan_parts(&partition.memory, &[VOLUME], from, 1).unwrap();
-    let extras = StoreExtras { protection, cause: None };
+    let extras = StoreExtras { protection, ..StoreExtras::default() };
     vec![
         first.into(),
         create_in_snapshot().into(),

@@ -176,7 +176,7 @@ fn a_multipart_object_keeps_its_size_and_its_etag() {
 fn no_change_of_a_version_loses_its_key() {
     let mut partition = TestPartition::at_highest_level(Versioning::Unlimited);
     let mut expected = acl_and_encryption(KeyHolder::Customer);
-    let extras = StoreExtras { protection: expected.clone(), cause: None };
+    let extras = StoreExtras { protection: expected.clone(), ..StoreExtras::default() };
     let which = Which::Number(
         partition.apply_store(StoreObject { extras, ..partition.build_store(Rules::S3, 5) }),
     );

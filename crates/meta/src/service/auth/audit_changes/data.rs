@@ -4,6 +4,7 @@ use super::Changes;
 use crate::{node::Node, service::auth::match_message};
 use model::{ContainerLock, PolicyName, Tags};
 use proto::{
+    ResourceNames,
     convert::{document_kind_from, grants_from, lock_from, retention_change_from, versioning_from},
     v1::{self, set_frozen_request::Frozen},
 };
@@ -26,7 +27,10 @@ impl Changes {
                 self.add_new_version(m.description.as_ref(), m.lock, m.protection.as_ref());
                 self.add_each("storage policy", &m.policy);
             },
-            CompleteUploadRequest => self.add_mode(m.mode(), m.delete_at),
+            CompleteUploadRequest => {
+                self.add_rename(m.moved_from.as_ref(), m.object().unwrap_or_default());
+                self.add_mode(m.mode(), m.delete_at);
+            },
             UpdateObjectRequest => {
                 self.add("metadata".to_owned());
                 self.add_expiry_change(m.delete_at);
@@ -87,6 +91,7 @@ impl Changes {
     }
 
     fn add_stored(&mut self, node: &Node, m: &v1::StoreObjectRequest) {
+        self.add_rename(m.moved_from.as_ref(), &m.object);
         self.add_mode(m.mode(), m.delete_at);
         self.add_new_version(m.description.as_ref(), m.lock, m.protection.as_ref());
         self.add_unusual_policy(node, &m.policy);
@@ -101,6 +106,12 @@ impl Changes {
         // `u64::MAX` is the time of creation: a former default policy is `STANDARD` only for older data.
         if classes.class_of(&policy, u64::MAX, None) != STANDARD {
             self.add(format!("storage policy {policy}"));
+        }
+    }
+
+    fn add_rename(&mut self, source: Option<&v1::MovedFrom>, target: &str) {
+        if let Some(source) = source {
+            self.add(describe::rename(&source.object, target));
         }
     }
 

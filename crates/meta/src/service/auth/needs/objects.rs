@@ -64,6 +64,10 @@ impl<'a> Needs<'a> {
                     self.actions.extend(READ_ATTRIBUTES.map(|action| Need::not_denied(action, scope)));
                 }
             },
+            CreateShareLinkRequest => {
+                let scope = Scope::Object(&m.object, Which::Current);
+                self.add_all(&[Action::GetObject, Action::CairnCreateShareLink], scope);
+            },
             LocatePartsRequest => {
                 self.add(Action::GetObjectVersion, current);
                 self.read_upload = m.upload.as_ref();
@@ -98,6 +102,7 @@ impl<'a> Needs<'a> {
             },
             CompleteUploadRequest => {
                 self.add_for_put(current, m.delete_at.is_some());
+                self.add_for_rename(m.moved_from.as_ref());
                 self.note_conditions(&m.conditions);
                 self.continued_upload = m.upload.as_ref();
             },
@@ -197,9 +202,19 @@ impl<'a> Needs<'a> {
         let scope = numbered(&m.object, None);
         self.add_for_put(scope, m.delete_at.is_some());
         self.add_for_new_object(scope, m.description.as_ref(), m.lock, m.protection.as_ref());
+        self.add_for_rename(m.moved_from.as_ref());
         self.note_conditions(&m.conditions);
         self.stores_data = true;
         self.policy = Some(&m.policy);
+    }
+
+    /// The commit of a rename deletes the source, after comparing it with the request.
+    fn add_for_rename(&mut self, source: Option<&'a v1::MovedFrom>) {
+        let Some(source) = source else { return };
+        for action in [Action::DeleteObject, Action::GetObject] {
+            let need = Need::new(action, numbered(&source.object, None));
+            self.actions.push(Need { is_on_source: true, ..need });
+        }
     }
 
     fn add_for_new_object(

@@ -23,7 +23,8 @@ fn every_rpc_of_users_has_an_action_that_a_policy_can_deny() {
         );
         let request = (rpc.decode)(Default::default()).unwrap();
         let needs = Needs::of(rpc, &*request, Right::Write);
-        assert!(needs.base_role || !needs.actions.is_empty(), "{}", rpc.name);
+        let is_limited = needs.base_role || needs.concerns_share_links;
+        assert!(is_limited || !needs.actions.is_empty(), "{}", rpc.name);
         // These are rejected, or do nothing, without the nested message that names an object.
         let is_empty_request =
             ["StoreSmall", "ImportVersion", "ImportSmall", "DeleteObjects", "RemoveObjects"]
@@ -71,6 +72,10 @@ fn fields_of_objects_add_actions() {
     let expiring = "PutObject DeleteObject DeleteObjectVersion";
     assert_needs!("Commit", CommitRequest { delete_at: Some(0) }, expiring);
     assert_needs!("StoreObject", StoreObjectRequest { delete_at: Some(1) }, expiring);
+    let source = Some(v1::MovedFrom::default());
+    let renaming = "PutObject DeleteObject GetObject";
+    assert_needs!("StoreObject", StoreObjectRequest { moved_from: source.clone() }, renaming);
+    assert_needs!("CompleteUpload", CompleteUploadRequest { moved_from: source }, renaming);
     let as_expiry = "DeleteObject DeleteObjectVersion";
     assert_needs!("DeleteObject", DeleteObjectRequest { silent: true }, as_expiry);
     assert_needs!("CompleteUpload", CompleteUploadRequest { delete_at: Some(1) }, expiring);

@@ -29,7 +29,7 @@ pub(crate) fn is_timely(first_sent: u64, log_time: u64) -> bool {
 impl Services {
     /// The result of an earlier attempt, while it is still recorded. That attempt may have failed to be copied to the
     /// data disks, so this one waits for the copies as a proposal would.
-    pub(super) async fn recorded_result(
+    pub(in crate::service::objects) async fn recorded_result(
         &self,
         view: &dyn Read,
         request_id: &[u8],

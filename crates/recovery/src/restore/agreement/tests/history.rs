@@ -451,7 +451,7 @@ impl History {
             delete_at: None,
             lock: Default::default(),
             delete_grace: HOUR,
-            extras: StoreExtras { protection, cause: None },
+            extras: StoreExtras { protection, ..StoreExtras::default() },
         }
     }
 }
