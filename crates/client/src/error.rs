@@ -140,6 +140,9 @@ pub struct VolumeFailure {
     pub full: bool,
     /// Whether the server counts as up, and the network may keep this client from reaching it.
     pub unreachable: bool,
+    /// Set if the request got no response.
+    #[serde(skip)]
+    pub(crate) fault: Option<stripe::read::ConnectionFault>,
 }
 
 impl fmt::Display for VolumeFailure {
@@ -240,9 +243,9 @@ impl Error {
         matches!(self, Self::Denied(error) if error.subject == Subject::Object)
     }
 
-    /// Appends the trace ID to errors that involve a server.
-    pub(crate) fn traced(mut self, trace: Option<&TraceId>) -> Self {
-        let message = match &mut self {
+    /// The text of an error that involves a server.
+    fn message_mut(&mut self) -> Option<&mut String> {
+        match self {
             Self::Invalid(error)
             | Self::Denied(error)
             | Self::NoSuchAccount(error)
@@ -267,8 +270,20 @@ impl Error {
             | Self::Source(_)
             | Self::Destination(_)
             | Self::Credentials(_) => None,
-        };
-        if let (Some(message), Some(trace)) = (message, trace) {
+        }
+    }
+
+    /// Says what had been done before a call to a server failed.
+    pub(crate) fn after(mut self, done: &str) -> Self {
+        if let Some(message) = self.message_mut() {
+            *message = format!("{done}: {message}");
+        }
+        self
+    }
+
+    /// Appends the trace ID to errors that involve a server.
+    pub(crate) fn traced(mut self, trace: Option<&TraceId>) -> Self {
+        if let (Some(message), Some(trace)) = (self.message_mut(), trace) {
             let end = format!("{TRACE_PREFIX}{trace})");
             if !message.ends_with(&end) {
                 message.push_str(&end);
@@ -385,6 +400,7 @@ mod tests {
             reason: "no".into(),
             full,
             unreachable: false,
+            fault: None,
         };
         let kind =
             |failures| Error::BelowQuorum { metachunk: 0, durable: 0, needed: 5, failures }.kind();

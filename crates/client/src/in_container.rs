@@ -1,5 +1,9 @@
 //! A handle that binds the client's calls to one container.
 
+mod folder;
+
+pub use folder::FolderTransfer;
+
 use crate::{
     Client, Error, GetObject, ListObjects, PutObject, Source,
     api::{
@@ -17,6 +21,7 @@ use crate::{
         remove::{RemoveObject, RemoveObjects},
         repair::RepairObject,
         revision::{DescribeObject, MakeCurrent},
+        transfer::{CopyObject, RenameObject},
         truncate::TruncateObject,
         update::{TouchObject, UpdateObject},
     },
@@ -81,6 +86,8 @@ calls! {
     place_of_object(object: &ObjectName) -> PlaceOfObject;
     repair_object(object: &ObjectName) -> RepairObject;
     link_object(object: &ObjectName) -> Link;
+    copy_object(from: &ObjectName, to: &ObjectName) -> CopyObject;
+    rename_object(from: &ObjectName, to: &ObjectName) -> RenameObject;
     /// Prefer [`Self::remove_object`].
     delete_object(object: &ObjectName) -> DeleteObject;
     remove_object(object: &ObjectName) -> RemoveObject;

@@ -55,7 +55,8 @@
 //! | Read metadata | [`show_object`](Client::show_object) | `head_object`, which returns only whether the object exists |
 //! | Change metadata | [`set_object_metadata`](Client::set_object_metadata) | `update_object`, which changes single properties |
 //! | List | [`list_objects`](Client::list_objects) | |
-//! | Copy | [`link_object`](Client::link_object) | |
+//! | Copy | [`copy_object`](Client::copy_object) | `link_object`, which can also select a version and change metadata |
+//! | Rename or move | [`rename_object`](Client::rename_object); for a folder, [`FolderTransfer`](requests::FolderTransfer) | |
 //! | Delete | [`remove_object`](Client::remove_object), [`remove_objects`](Client::remove_objects) | `delete_object`, `delete_objects` |
 //! | Change only if a condition holds | the option [`condition`](PutObject::condition), with a [`Condition`] | |
 //!
@@ -95,6 +96,7 @@ pub use api::{
     get::{GetObject, ObjectReader, OpenObject},
     list::ListObjects,
     put::{ObjectWriter, PutObject, Stored},
+    transfer::Overwrite,
 };
 pub use cipher::{KeyId, WrappingKey};
 pub use client::{Client, ClientBuilder};
@@ -105,8 +107,9 @@ pub use model::{
     AccessKeyId, Account, AccountName, Checksum, ChecksumAlgorithm, Condition, Container,
     ContainerEntry, ContainerLock, ContainerName, DefaultRetention, Description,
     DescriptionChanges, ErrorKind, Header, Headers, ListedName, Listing, Lock, LockMode, Object,
-    ObjectEntry, ObjectName, Part, Period, PolicyName, Properties, Removal, Retention, SecretKey,
-    Tags, TraceId, Upload, UploadId, UploadsQuery, UserKey, UserName, Version, Versioning, Which,
+    ObjectEntry, ObjectFilter, ObjectName, ObjectOrder, Part, Period, PolicyName, Properties,
+    Removal, Retention, SecretKey, TagCondition, Tags, TraceId, Upload, UploadId, UploadsQuery,
+    UserKey, UserName, Version, Versioning, Which,
 };
 pub use range::ByteRange;
 pub use read::download::Download;

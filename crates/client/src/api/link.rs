@@ -7,7 +7,7 @@ mod source;
 pub(crate) use source::LinkSource;
 
 use crate::{
-    Changed, Client, Error,
+    Changed, Client, Error, OpenObject,
     builder::{awaitable, names_revision, of_a_request, takes_conditions},
     error::VolumeFailure,
     read::{
@@ -79,6 +79,8 @@ impl Link {
             source_object: self.object,
             source_which: self.which,
             may_lock_manifest: false,
+            located: None,
+            known_md5: None,
         }
     }
 }
@@ -114,8 +116,8 @@ pub struct Linked {
     pub failures: Vec<VolumeFailure>,
 }
 
-/// Links an object when awaited. Linking a multipart object uses a multipart upload, which stays open if the
-/// future is dropped.
+/// Links an object when awaited. Linking a multipart object uses a multipart upload, which is aborted if the future is
+/// dropped.
 #[must_use = "nothing happens until it is awaited"]
 pub struct LinkObject {
     client: Arc<ClientContext>,
@@ -129,6 +131,9 @@ pub struct LinkObject {
     source_object: ObjectName,
     source_which: Which,
     may_lock_manifest: bool,
+    /// The source, if the caller has opened it.
+    located: Option<Arc<LocatedRevision>>,
+    known_md5: Option<[u8; 16]>,
 }
 
 awaitable!(LinkObject => Linked);
@@ -202,6 +207,15 @@ impl LinkObject {
         self
     }
 
+    /// For gateways: links the source as it was opened, without later appends, so that digests of the opened data hold
+    /// for the link. `md5` is stored if the source has none, and is not multipart.
+    #[doc(hidden)]
+    pub fn opened_source(mut self, source: &OpenObject, md5: Option<[u8; 16]>) -> Self {
+        self.located = Some(source.located());
+        self.known_md5 = md5;
+        self
+    }
+
     /// Whether to create a missing container. Defaults to the client's setting.
     pub fn autocreate(mut self, autocreate: bool) -> Self {
         self.autocreate = autocreate;
@@ -214,13 +228,27 @@ impl LinkObject {
         self
     }
 
-    async fn run(mut self) -> Result<Linked, Error> {
+    /// Replaces all options of the commit.
+    pub(crate) fn commit_options(mut self, options: CommitOptions) -> Self {
+        self.options = options;
+        self
+    }
+
+    async fn run(self) -> Result<Linked, Error> {
         self.options.check()?;
         if let Some(properties) = &self.properties {
             model::check_properties(properties)?;
         }
-        let located = self.locate_source(LocateMode::Data).await?;
-        let LocatedRevision { object, volumes, small, .. } = &located;
+        let located = match &self.located {
+            Some(located) => located.clone(),
+            None => Arc::new(self.locate_source(LocateMode::Data).await?),
+        };
+        self.link_located(&located).await
+    }
+
+    /// Links a source that was located with [`LocateMode::Data`].
+    pub(crate) async fn link_located(mut self, located: &LocatedRevision) -> Result<Linked, Error> {
+        let LocatedRevision { object, volumes, small, .. } = located;
         if object.entry.marker {
             return Err(delete_marker_error(object));
         }
@@ -233,12 +261,10 @@ impl LinkObject {
                 model::Error::new(model::ErrorKind::Denied, Subject::Request, message).into()
             );
         }
-        let ContainerHandle { account, container, .. } = &self.source;
-        let source = format!("{account}/{container}/{}", self.source_object);
-        self.handle.metadata = self.handle.metadata.copy_of(match self.source_which.number() {
-            Some(version) => format!("{source}, version {version}"),
-            None => source,
-        });
+        // The commit of a rename names its source.
+        if self.options.moved_from.is_none() {
+            self.handle.metadata = self.handle.metadata.copy_of(self.source_for_audit());
+        }
         let description = self.build_description(&object.description);
         description.check()?;
         if !self.may_lock_manifest && !model::redirects_of(&description.properties).is_empty() {
@@ -247,7 +273,7 @@ impl LinkObject {
         self.resolve_protection(object)?;
         let (committed, failures) = match PartPager::of(&self.source, &object.entry) {
             Some(parts) => Box::pin(self.link_parts(&parts, &object.entry, description)).await?,
-            None if small.is_some() => Box::pin(self.copy_small(&located, description)).await?,
+            None if small.is_some() => Box::pin(self.copy_small(located, description)).await?,
             None => {
                 let source = LinkSource { handle: &self.source, object, volumes };
                 self.link_extents(source, description).await?
@@ -268,6 +294,15 @@ impl LinkObject {
             waiting,
             failures,
         })
+    }
+
+    fn source_for_audit(&self) -> String {
+        let ContainerHandle { account, container, .. } = &self.source;
+        let source = format!("{account}/{container}/{}", self.source_object);
+        match self.source_which.number() {
+            Some(version) => format!("{source}, version {version}"),
+            None => source,
+        }
     }
 
     /// Rejects the link of a manifest that would be locked, because the lock would not protect its segments.
@@ -314,6 +349,8 @@ impl LinkObject {
         description: Description,
     ) -> Result<(CommitOutcome, Vec<VolumeFailure>), Error> {
         let (count, size) = (source.object.extents().len().max(1), source.object.entry.size);
+        // A rename may free as much as it adds, so only its commit checks the quotas.
+        let size = self.options.moved_from.is_none().then_some(size);
         let prepare = || prepare_copy(&self.handle, count, size, Some(&self.object), None);
         let target = self.handle.with_autocreate(self.autocreate, prepare).await?;
         let orphans = OrphanGuard::new(self.client.chunk_servers.clone());
@@ -376,7 +413,7 @@ impl LinkObject {
             blobs: &[],
             size: source.entry.size,
             hash: source.entry.hash,
-            md5: source.entry.md5,
+            md5: source.entry.md5.or(self.known_md5),
             policy: Some(&source.entry.policy),
         }
     }

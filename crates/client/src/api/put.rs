@@ -255,8 +255,9 @@ impl PutObject {
         self
     }
 
-    /// Whether to also compute the MD5 and use it as the ETag. Defaults to the client's setting. A shared thread pool
-    /// computes the MD5s of all uploads. MD5 is sequential, so it limits each upload to between 0.6 and 0.8 GB/s.
+    /// Whether to also compute the MD5 and use it as the ETag. Defaults to the client's setting, which is on by
+    /// default. A shared thread pool computes the MD5s of all uploads. MD5 is sequential, so it limits each upload to
+    /// between 0.6 and 0.8 GB/s.
     pub fn md5(mut self, md5: bool) -> Self {
         self.upload.md5 = md5;
         self
@@ -280,6 +281,12 @@ impl PutObject {
     /// object's ID. By default an ID is generated.
     pub fn content(mut self, content: ContentId) -> Self {
         self.upload.options.content = Some(content);
+        self
+    }
+
+    /// Replaces all options of the commit.
+    pub(crate) fn commit_options(mut self, options: CommitOptions) -> Self {
+        self.upload.options = options;
         self
     }
 

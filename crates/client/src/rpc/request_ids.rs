@@ -51,6 +51,11 @@ impl RequestIds {
         Self { earlier: (0..current.attempt - 1).map(id).collect(), own: id(current.attempt - 1) }
     }
 
+    /// The ID that this attempt introduces.
+    pub(crate) fn into_own(self) -> Vec<u8> {
+        self.own
+    }
+
     /// Sends the change with each ID in turn, until one is not rejected.
     pub(crate) async fn send<T, Fut>(&self, send: impl Fn(Vec<u8>) -> Fut) -> Result<T, Error>
     where

@@ -226,6 +226,7 @@ impl Metadata for ScriptedServer {
         lock_container: LockContainerRequest => CreatedResponse;
         show_revision: LocateRequest => Object;
         locate_revision: LocateRequest => LocateResponse;
+        find_commit: FindCommitRequest => FindCommitResponse;
         remove_object: RemoveObjectRequest => Removal;
         remove_objects: RemoveObjectsRequest => RemoveObjectsResponse;
         make_current: MakeCurrentRequest => CommitResponse;

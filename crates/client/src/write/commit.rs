@@ -16,8 +16,8 @@ use crate::{
 };
 use model::{
     BlobId, Cause, Condition, ContentId, Description, EncryptionMark, Extent, Hash, Lock,
-    MAX_CONDITIONS, Notes, ObjectName, PolicyName, Precondition, Properties, Protection, Version,
-    VersionId,
+    MAX_CONDITIONS, MovedFrom, Notes, ObjectName, PolicyName, Precondition, Properties, Protection,
+    Version, VersionId,
 };
 use proto::{
     convert::{conditions_to, id_from, lock_to, properties_to, protection_to, rules_to},
@@ -30,7 +30,7 @@ use std::sync::Arc;
 pub(crate) const DEFAULT_MEDIA_TYPE: &str = "application/octet-stream";
 
 /// The options that uploads and links share.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct CommitOptions {
     pub(crate) content: Option<ContentId>,
     pub(crate) mode: CommitMode,
@@ -44,6 +44,8 @@ pub(crate) struct CommitOptions {
     pub(crate) protection: Option<Protection>,
     pub(crate) cause: Option<Cause>,
     pub(crate) caller_attempt: Option<CallerAttempt>,
+    /// The object that the commit also deletes, in a rename.
+    pub(crate) moved_from: Option<MovedFrom>,
 }
 
 impl CommitOptions {
@@ -64,6 +66,18 @@ impl CommitOptions {
             && self.protection.as_ref().is_none_or(Protection::is_empty)
             && self.cause.is_none()
             && self.caller_attempt.is_none()
+            && self.moved_from.is_none()
+    }
+
+    /// The request IDs of the commit. Those of a rename do not depend on the data, which a retry no longer finds.
+    pub(crate) fn request_ids(
+        &self,
+        handle: &ContainerHandle,
+        object: &ObjectName,
+        data_inputs: &[&[u8]],
+    ) -> RequestIds {
+        let id_inputs = if self.moved_from.is_some() { &[] } else { data_inputs };
+        RequestIds::new(handle, object, self.caller_attempt, id_inputs)
     }
 
     /// The conditions as the one precondition of a `Commit` request, if that can express them.
@@ -281,7 +295,7 @@ impl PendingCommit<'_> {
             (None, None) => &[],
         };
         let id_inputs = [b"store", digest, &self.size.to_le_bytes()];
-        RequestIds::new(self.handle, self.object, self.options.caller_attempt, &id_inputs)
+        self.options.request_ids(self.handle, self.object, &id_inputs)
     }
 
     fn is_plain(&self) -> bool {
@@ -339,6 +353,7 @@ impl PendingCommit<'_> {
             protection: options.protection.clone().and_then(protection_to),
             cause: options.cause.clone().map(Into::into),
             first_sent: 0,
+            moved_from: options.moved_from.clone().map(Into::into),
         }
     }
 }

@@ -165,6 +165,7 @@ impl<'a> SmallWrite<'a> {
             size: Some(size),
             object: Some(object.clone()),
             encrypted: self.commit.options.is_encrypted(),
+            shrinks: self.commit.options.moved_from.is_some(),
             ..MetadataPlacer::new(handle)
         };
         let prepared = &placer.begin(self.autocreate).await?;

@@ -69,7 +69,7 @@ pub(crate) struct MetadataPlacer {
     pub(crate) part: Option<(UploadId, u32)>,
     /// The object that the data is appended to.
     pub(crate) append_to: Option<ObjectName>,
-    /// Whether the write replaces more data than it adds, as in a truncation. Quotas then do not apply.
+    /// Whether the write may free as much as it adds, as a truncation or a rename does. Only its commit checks quotas.
     pub(crate) shrinks: bool,
     /// Whether the data is encrypted.
     pub(crate) encrypted: bool,
@@ -164,19 +164,22 @@ pub(crate) fn initial_placement_count(size: Option<u64>) -> u32 {
 
 /// Obtains blob IDs for the copies of `extents` extents. `size` is the total size of the future `object`. `job` is the
 /// snapshot job, if the container is a snapshot's target.
+///
+/// Without a `size`, no quota is checked.
 pub(crate) async fn prepare_copy(
     handle: &ContainerHandle,
     extents: usize,
-    size: u64,
+    size: impl Into<Option<u64>>,
     object: Option<&ObjectName>,
     job: Option<JobId>,
 ) -> Result<CopyTarget, Error> {
+    let size = size.into();
     let request = v1::PrepareRequest {
         account: handle.account.to_string(),
         container: handle.container.to_string(),
-        size: Some(size),
+        size,
         // Exempt a snapshot from the target's quota, which it inherits: the source container may already exceed it.
-        shrinks: job.is_some(),
+        shrinks: job.is_some() || size.is_none(),
         blobs: extents as u32,
         object: object.map(ToString::to_string),
         job: job.map(|job| job.0.to_vec()),
@@ -185,7 +188,7 @@ pub(crate) async fn prepare_copy(
     let (metadata, route, sent_at) = (&handle.metadata, handle.route(), Instant::now());
     let response = call!(metadata, route, Read, MetadataClient::prepare, request)
         .await
-        .map_err(|error| error.with_write_size(Some(size)))?;
+        .map_err(|error| error.with_write_size(size))?;
     let blobs = response.blobs.iter().map(|blob| BlobId::try_from(&blob[..]));
     let blobs: Vec<_> = blobs.collect::<Result<_, _>>()?;
     if blobs.len() != extents {

@@ -124,6 +124,7 @@ impl UploadCompletion {
                 mode: options.mode.into(),
                 delete_at: options.delete_at,
                 cause: options.cause.clone().map(Into::into),
+                moved_from: options.moved_from.clone().map(Into::into),
             };
             call!(metadata, route, Write, UploadsClient::complete_upload, request)
         };

@@ -161,6 +161,7 @@ impl PutSettings {
             encrypted,
             object: (!self.is_append()).then(|| self.object.clone()),
             append_to: self.is_append().then(|| self.object.clone()),
+            shrinks: self.options.moved_from.is_some(),
             ..MetadataPlacer::new(&self.handle)
         };
         Box::pin(async move { placer.begin(self.autocreate).await })

@@ -1,0 +1,242 @@
+//! What copies and renames within the store share: storing the target, unless another object is in its way.
+
+mod copy;
+mod rename;
+mod retry;
+mod write;
+
+pub use copy::CopyObject;
+pub use rename::RenameObject;
+pub use retry::EarlierRename;
+
+use crate::{
+    Client, Error,
+    error::VolumeFailure,
+    read::locate::{LocateMode, LocatedRevision, fetch_metadata, locate_revision},
+    rpc::container_handle::ContainerHandle,
+    write::commit::CommitOptions,
+};
+use cipher::WrappingKey;
+use model::{
+    AccountName, Condition, ContainerName, ErrorKind, Object, ObjectName, Rules, Subject, Version,
+    VersionId, Which,
+};
+
+/// How often a copy or a rename starts again because its source has changed.
+const MAX_ATTEMPTS: usize = 4;
+
+/// Whether a copy or a rename replaces an object that has the name of its target. If not, the call fails with
+/// [`Error::AlreadyExists`].
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Overwrite {
+    /// The target must not exist.
+    #[default]
+    Never,
+    /// The target may have the data and the metadata of the source, as an interrupted move leaves it.
+    IfEqual,
+    /// Any target is replaced.
+    Always,
+}
+
+/// The version that a copy or a rename has stored.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Copied {
+    /// Its number.
+    pub version: Version,
+    /// Its version ID; see [`Changed::id`](crate::Changed::id).
+    pub id: Option<VersionId>,
+    /// The time of the commit, in microseconds since 1970.
+    pub time: u64,
+    /// Volume failures that the call tolerated.
+    pub failures: Vec<VolumeFailure>,
+}
+
+/// The two sides of a copy or a rename, and how the target is stored.
+struct Transfer {
+    client: Client,
+    source: ContainerHandle,
+    from: ObjectName,
+    target: ContainerHandle,
+    to: ObjectName,
+    overwrite: Overwrite,
+    options: CommitOptions,
+    /// The key under which plaintext is stored again, for gateways. Metadata nodes do not make them encrypt.
+    key: Option<WrappingKey>,
+}
+
+/// Adds the options about the target to a builder with a field `transfer`.
+macro_rules! has_target {
+    ($name:ident) => {
+        $crate::builder::takes_conditions!($name: transfer.options.conditions);
+
+        impl $name {
+            /// Sets the container of the target, which must exist. Defaults to that of the source.
+            pub fn to_container(
+                mut self,
+                account: &model::AccountName,
+                container: &model::ContainerName,
+            ) -> Self {
+                self.transfer.target = self.transfer.client.handle(account, container);
+                self
+            }
+
+            /// Sets whether an existing target is replaced. By default it is not.
+            pub fn overwrite(mut self, overwrite: $crate::Overwrite) -> Self {
+                self.transfer.overwrite = overwrite;
+                self
+            }
+        }
+    };
+}
+use has_target;
+
+impl Transfer {
+    fn new(
+        client: &Client,
+        (account, container): (&AccountName, &ContainerName),
+        from: &ObjectName,
+        to: &ObjectName,
+    ) -> Self {
+        let target = client.handle(account, container);
+        // Without a protocol's rules, a read would find the pointers of release 0.1 in place of their versions.
+        let source = ContainerHandle { rules: target.rules.or(Some(Rules::S3)), ..target.clone() };
+        Self {
+            client: client.clone(),
+            source,
+            from: from.clone(),
+            target,
+            to: to.clone(),
+            overwrite: Overwrite::default(),
+            options: CommitOptions::default(),
+            key: None,
+        }
+    }
+
+    fn is_within_container(&self) -> bool {
+        self.source.account == self.target.account && self.source.container == self.target.container
+    }
+
+    async fn locate_source(&self) -> Result<LocatedRevision, Error> {
+        locate_revision(&self.source, &self.from, Which::Current, LocateMode::Data).await
+    }
+
+    async fn show_source(&self) -> Result<Object, Error> {
+        fetch_metadata(&self.source, &self.from, Which::Current, false).await
+    }
+
+    /// The object that the transfer would replace; `None` also if the caller may only write it.
+    async fn show_target(&self) -> Result<Option<Object>, Error> {
+        match fetch_metadata(&self.target, &self.to, Which::Current, false).await {
+            Ok(object) => Ok(Some(object)),
+            Err(Error::NoSuchObject(_) | Error::Denied(_)) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The checks of a dry run. `expiry` gives the target's expiry for a source.
+    async fn check(&self, expiry: fn(&Object) -> Option<u64>) -> Result<(), Error> {
+        let source = self.show_source().await?;
+        match self.overwrite {
+            // This call finds a missing container.
+            Overwrite::Always => self.show_target().await.map(drop),
+            _ => self.target_conditions(&source, expiry(&source)).await.map(drop),
+        }
+    }
+
+    /// Stores the target from a located source, if [`Self::overwrite`] permits.
+    async fn store(
+        &self,
+        source: &LocatedRevision,
+        options: CommitOptions,
+    ) -> Result<Copied, Error> {
+        if self.overwrite == Overwrite::Always {
+            return self.write(source, options).await;
+        }
+        let with_conditions = |conditions: Vec<Condition>| {
+            let mut options = options.clone();
+            options.conditions.extend(conditions);
+            options
+        };
+        // Most targets are absent, so it saves a call to let the commit find out. But many parts take long to link.
+        if source.object.entry.parts.is_none() {
+            match self.write(source, with_conditions(vec![Condition::Absent])).await {
+                Err(Error::Precondition(_)) => {}
+                outcome => return outcome,
+            }
+        }
+        let conditions = self.target_conditions(&as_shown(source), options.delete_at).await?;
+        match self.write(source, with_conditions(conditions)).await {
+            Err(Error::Precondition(_)) if options.conditions.is_empty() => Err(self.exists()),
+            outcome => outcome,
+        }
+    }
+
+    /// The conditions under which the target may be written. Fails if another object is in the way.
+    ///
+    /// An equal target is written again. Otherwise two moves in opposite directions could each take the other's source
+    /// for their copy, and delete both.
+    async fn target_conditions(
+        &self,
+        source: &Object,
+        expiry: Option<u64>,
+    ) -> Result<Vec<Condition>, Error> {
+        let Some(target) = self.show_target().await? else { return Ok(vec![Condition::Absent]) };
+        // A link would take the encryption from an encrypted copy of plaintext.
+        let is_equal = is_copy_of(&target, source, expiry)
+            && target.encryption.is_some() == source.encryption.is_some();
+        if self.overwrite != Overwrite::IfEqual || !is_equal {
+            return Err(self.exists());
+        }
+        Ok(vec![Condition::Version(target.entry.version), Condition::Size(target.entry.size)])
+    }
+
+    /// Returns the source's new state, if a change of it may have caused the error. Otherwise returns the error.
+    async fn source_after(
+        &self,
+        seen: &LocatedRevision,
+        error: Error,
+    ) -> Result<LocatedRevision, Error> {
+        if !matches!(error, Error::Conflict(_) | Error::NoSuchObject(_)) {
+            return Err(error);
+        }
+        let current = self.locate_source().await?;
+        if current.object == seen.object { Err(error) } else { Ok(current) }
+    }
+
+    fn exists(&self) -> Error {
+        let message = format!("{} exists in bucket {}", self.to, self.target.container);
+        model::Error::new(ErrorKind::AlreadyExists, Subject::Object, message).into()
+    }
+
+    fn keeps_changing(&self, outcome: &str) -> Error {
+        let message = format!("{} keeps changing, so {outcome}", self.from);
+        model::Error::new(ErrorKind::Conflict, Subject::Object, message).into()
+    }
+}
+
+/// A located object with the size that other calls show, which is that of the plaintext.
+fn as_shown(located: &LocatedRevision) -> Object {
+    let mut object = located.object.clone();
+    object.entry.size = located.clear_size();
+    object
+}
+
+/// When the object ceases to exist under its name, in seconds since 1970.
+fn expiry_of(object: &Object) -> Option<u64> {
+    object.entry.current_until.or(object.entry.delete_at)
+}
+
+/// Whether `target` is known to have the data and the metadata of `source`, is encrypted if that is, and has this expiry.
+fn is_copy_of(target: &Object, source: &Object, expiry: Option<u64>) -> bool {
+    let etag = |Object { entry, .. }: &Object| entry.notes.etag.clone().or_else(|| entry.etag());
+    let has_same_data = target.entry.size == source.entry.size
+        && etag(source).is_some()
+        && etag(target) == etag(source);
+    let is_as_private = target.encryption.is_some() || source.encryption.is_none();
+    has_same_data
+        && is_as_private
+        && !target.entry.drained
+        && target.description == source.description
+        && expiry_of(target) == expiry
+}
