@@ -7,3 +7,4 @@ pub mod deletion;
 pub mod encryption;
 mod header;
 pub mod lock;
+pub mod rename;

@@ -56,6 +56,7 @@ operations! {
     PutObject: PutObject;
     PostObject: PutObject;
     CopyObject: PutObject;
+    RenameObject: PutObject;
     DeleteObject: DeleteObject | DeleteObjectVersion;
     DeleteObjects: DeleteObject | DeleteObjectVersion;
     CreateMultipartUpload: PutObject;

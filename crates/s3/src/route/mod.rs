@@ -21,11 +21,12 @@ use http::{HeaderMap, Method};
 use model::{ContainerName, ObjectName};
 
 /// The parameters that select an operation, besides those of [`BucketSetting`].
-const SUB_RESOURCES: [&str; 9] = [
+const SUB_RESOURCES: [&str; 10] = [
     "attributes",
     "cairn-replica",
     "delete",
     "legal-hold",
+    "renameObject",
     "restore",
     "retention",
     "uploadId",
@@ -154,7 +155,7 @@ fn object_operation(method: &str, query: &Query, headers: &HeaderMap) -> Result<
         ("PUT", None) if query.has("append") || has("x-amz-write-offset-bytes") => {
             return Err(Error::not_implemented("appending to objects through S3"));
         }
-        ("PUT", None) if query.has("versionId") => {
+        ("PUT", None | Some("renameObject")) if query.has("versionId") => {
             return Err(
                 Code::InvalidArgument.because("A PUT of an object cannot have a versionId.")
             );
@@ -164,6 +165,7 @@ fn object_operation(method: &str, query: &Query, headers: &HeaderMap) -> Result<
         }
         ("PUT", None) if is_copy => CopyObject,
         ("PUT", None) => PutObject,
+        ("PUT", Some("renameObject")) => RenameObject,
         ("DELETE", None) => DeleteObject,
         ("POST", Some("uploads")) => CreateMultipartUpload,
         ("PUT", Some("uploadId")) if is_copy => UploadPartCopy,

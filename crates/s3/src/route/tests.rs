@@ -20,6 +20,7 @@ fn requests_find_their_operations_and_actions() {
         ("POST /abc", "PostObject", "s3:PutObject"),
         ("PUT /abc/k?x-id=PutObject", "PutObject", "s3:PutObject"),
         ("PUT /abc/k?X-Amz-Signature=1&x-amz-copy-source=a/b", "CopyObject", "s3:PutObject"),
+        ("PUT /abc/k?renameObject", "RenameObject", "s3:PutObject"),
         ("PUT /abc/k?uploadId=1&partNumber=1", "UploadPart", "s3:PutObject"),
         ("HEAD /abc/k?versionId=1", "HeadObject", "s3:GetObjectVersion"),
         ("GET /abc/k?retention&versionId=1", "GetObjectRetention", "s3:GetObjectRetention"),
@@ -37,7 +38,9 @@ fn requests_find_their_operations_and_actions() {
 #[test]
 fn no_sub_resource_falls_through_to_the_object_or_bucket() {
     for (line, code) in [
-        ("PUT /abc/k?renameObject", Code::NotImplemented),
+        ("PUT /abc?renameObject", Code::MethodNotAllowed),
+        ("DELETE /abc/k?renameObject", Code::MethodNotAllowed),
+        ("PUT /abc/k?renameObject&versionId=1", Code::InvalidArgument),
         ("PUT /abc/k?encryption", Code::NotImplemented),
         ("DELETE /abc?metadataTable", Code::NotImplemented),
         ("GET /abc/?events=a&events=b&ping=10", Code::NotImplemented),

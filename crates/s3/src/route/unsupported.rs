@@ -11,7 +11,7 @@ use http::{HeaderMap, HeaderValue};
 
 /// The parameters of the features that Cairn does not have. Without this list, such requests would be routed as plain
 /// reads or writes of an object.
-const PARAMETERS: [(&str, &str); 13] = [
+const PARAMETERS: [(&str, &str); 12] = [
     ("annotation", "object annotations"),
     ("default-storage-class", "default storage classes"),
     ("max-directory-buckets", "directory buckets"),
@@ -21,7 +21,6 @@ const PARAMETERS: [(&str, &str); 13] = [
     ("metadataJournalTable", "metadata tables"),
     ("metadataTable", "metadata tables"),
     ("part", "GetPart"),
-    ("renameObject", "RenameObject"),
     ("select", "S3 Select"),
     ("session", "directory buckets"),
     ("torrent", "torrents"),
@@ -102,7 +101,9 @@ fn unsupported_feature(operation: Operation, name: &str, value: &HeaderValue) ->
             "ranges in CopyObject: use UploadPartCopy".into()
         }
         "x-amz-mfa" => "MFA delete: omit x-amz-mfa".into(),
-        "x-amz-rename-source" => "RenameObject".into(),
+        "x-amz-rename-source" if operation != RenameObject => {
+            "x-amz-rename-source without the parameter renameObject".into()
+        }
         // DeleteBucket handles this header itself: an empty bucket is deleted.
         "x-minio-force-delete" if is_on() && operation != DeleteBucket => {
             "MinIO's forced deletion: delete each version by its id (mc rm --versions)".into()

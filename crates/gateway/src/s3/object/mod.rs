@@ -16,6 +16,7 @@ pub mod keep_alive;
 pub mod lock;
 pub mod metadata;
 pub mod put;
+pub mod rename;
 pub mod restore;
 pub mod tags;
 pub mod write_context;

@@ -18,7 +18,7 @@ pub fn cause(call: &S3Call, bucket: &S3Bucket) -> Option<Cause> {
     bucket.settings.notifications.as_ref()?;
     let via = match call.route.operation {
         Operation::PostObject => Via::Form,
-        Operation::CopyObject => Via::Copy,
+        Operation::CopyObject | Operation::RenameObject => Via::Copy,
         _ => Via::Request,
     };
     Some(Cause { user: call.caller.user().cloned(), address: Some(call.info.remote), via })
@@ -38,10 +38,15 @@ fn attempt(call: &S3Call) -> Option<([u8; 32], u32)> {
         call.route.key.as_ref()?.as_str(),
         call.uri.query().unwrap_or_default(),
     ];
+    Some((key_of(&fields), number))
+}
+
+/// The idempotency key of the request that these values identify.
+pub fn key_of(fields: &[&str]) -> [u8; 32] {
     let mut hash = Sha256::new();
     for field in fields {
         hash.update((field.len() as u64).to_be_bytes());
         hash.update(field);
     }
-    Some((hash.finalize().into(), number))
+    hash.finalize().into()
 }

@@ -36,7 +36,8 @@ pub fn follows_minio(
 }
 
 pub fn substitute(request: &AccessRequest<'_>, settings: &BucketSettings) -> Option<Substitute> {
-    let is_copy = request.context.operation == Operation::CopyObject;
+    let is_copy =
+        matches!(request.context.operation, Operation::CopyObject | Operation::RenameObject);
     let substitute = match request.action {
         Action::PutObjectTagging if request.facts.is_new => Substitute::MainAction,
         Action::GetObjectTagging | Action::GetObjectVersionTagging if is_copy => {

@@ -369,8 +369,8 @@ fn signature_age(request: &AccessRequest<'_>) -> Option<String> {
 
 /// The source of a copy as decoded `bucket/key`, however the header spells it.
 fn copy_source(request: &AccessRequest<'_>) -> Option<String> {
-    let is_copy =
-        matches!(request.context.operation, Operation::CopyObject | Operation::UploadPartCopy);
+    use Operation::*;
+    let is_copy = matches!(request.context.operation, CopyObject | UploadPartCopy | RenameObject);
     let source = request.context.header("x-amz-copy-source").filter(|_| is_copy)?;
     let (bucket, key, _) = crate::object::copy::source(&source).ok()?;
     Some(format!("{bucket}/{key}"))
@@ -380,7 +380,7 @@ fn creates_object(request: &AccessRequest<'_>) -> Option<String> {
     use Operation::*;
     let creates = matches!(
         request.context.operation,
-        PutObject | PostObject | CopyObject | CompleteMultipartUpload
+        PutObject | PostObject | CopyObject | RenameObject | CompleteMultipartUpload
     ) && (request.context.protocol == Protocol::S3
         || request.action.does_to_object(Verb::Put));
     Some(creates.to_string())
