@@ -70,6 +70,9 @@ def test_ls_shows_buckets_folders_and_prefixes(cairn: Shell, main: User, bucket:
     assert names(f"{url}/dir") == names(f"{url}/dir/") == ["dir/a", "dir/sub/"]
     assert names("-r", f"{url}/dir") == ["dir/a", "dir/sub/b"]
     assert names(f"{url}/top") == names(f"{url}/to") == ["top"]
+    fill(main, bucket, "top.bak", "dir")
+    assert names(f"{url}/top") == ["top"] and names(f"{url}/to") == ["top", "top.bak"]
+    assert names(f"{url}/dir") == ["dir", "dir/a", "dir/sub/"]
     assert "no object matches" in cairn("ls", f"{url}/none", code=5)
     assert "no such bucket" in cairn("ls", f"s3://{unique('bucket')}", code=5)
     assert "s3://BUCKET" in cairn("ls", bucket, code=2)
@@ -86,7 +89,7 @@ def test_cp_takes_files_streams_and_trees(cairn: Shell, main: User, bucket: str)
     cairn("cp", f"{url}/two/a", f"{url}/two/b", "new/")
     assert [Path("new", name).read_text() for name in "ab"] == ["a", "b"]
 
-    for words, advice in [(["in/a", "in/sub/a", f"{url}/x/"], "both become"), (["in/a", "in/b", f"{url}/x"], "slash"),
+    for words, advice in [(["in/a", "in/b", f"{url}/x"], "slash"), (["-r", url, "x", "--follow-links"], "uploads"),
                           (["in", url], "add -r"), (["-", url], "no file name"), (["in/a", "x"], "both local"),
                           (["in/a"], "target is missing"), (["-r", url, "s3:/x"], "not a URL"),
                           (["-r", "in", "new", url], "one folder"), (["in/a", url, "--delete"], "--recursive")]:
@@ -94,7 +97,10 @@ def test_cp_takes_files_streams_and_trees(cairn: Shell, main: User, bucket: str)
     assert "add -r" in cairn("cp", f"{url}/two", ".", code=5)
     assert main.keys(bucket) == ["piped", "two/a", "two/b"]
     cairn("cp", "missing", "in/a", f"{url}/rest/", code=1)
-    assert main.keys(bucket, Prefix="rest") == ["rest/a"]
+    assert "add -r" in cairn("cp", "in/sub", "in/b", f"{url}/rest/", code=2)
+    assert "both become" in cairn("cp", "in/a", "in/sub/a", "in/c.tmp", f"{url}/rest/", code=2)
+    assert main.keys(bucket, Prefix="rest") == ["rest/a", "rest/b", "rest/c.tmp"]
+    assert main.read(bucket, "rest/a") == b"a"
 
     fill(main, bucket, "tree/old")
     cairn("cp", "in", f"{url}/tree", "--recursive", "--exclude", "*.tmp", "--delete", "--yes")
@@ -182,7 +188,7 @@ def test_folders_longer_than_a_page_are_handled_whole(cairn: Shell, main: User, 
     # The first page is excluded, which keeps the test quick.
     cairn("cp", "-r", f"{url}/one", f"{url}/two", "--delete", "--yes", "--exclude", "0*")
     assert main.keys(bucket, Prefix="two") == [f"two/{number}" for number in range(1000, count)]
-    assert cairn.rows("rm", "-ry", url)[-1]["objects"] == count + 10 and main.keys(bucket) == []
+    assert cairn.rows("rm", "-ry", url)[-1]["deleted"] == count + 10 and main.keys(bucket) == []
 
 
 def test_rm_takes_only_its_folder_and_asks_first(cairn: Shell, main: User, bucket: str) -> None:
@@ -228,13 +234,83 @@ def test_a_target_is_a_path_that_a_download_can_restore(cairn: Shell, main: User
     assert main.keys(bucket) == []
 
 
+@pytest.mark.parametrize("verb", ["cp", "mv"])
+def test_a_file_and_a_folder_get_no_common_name_unreported(cairn: Shell, main: User, bucket: str, verb: str) -> None:
+    names = ["from/dir", "from/file/a", "from/other", "one", "to/dir/a", "to/file"]
+    url = fill(main, bucket, *names)
+    for target in "to/dir", "to/file/", "to/file/a/b":
+        assert "cannot restore" in cairn(verb, f"{url}/one", f"{url}/{target}", code=6)
+        cairn("cp", "-", f"{url}/{target}" + "x" * target.endswith("/"), code=6)
+    cairn(verb, "-r", f"{url}/from", f"{url}/one", code=6)
+    cairn("cp", "-r", ".", f"{url}/one", code=6)
+    assert main.keys(bucket) == names
+
+    errors = cairn(verb, "-r", f"{url}/from", f"{url}/to", code=1)
+    assert f"named {url}/to/dir," in errors and f"named {url}/to/file," in errors
+    assert main.keys(bucket, Prefix="to") == ["to/dir", "to/dir/a", "to/file", "to/file/a", "to/other"]
+    # These clashes are not the command's doing.
+    cairn(verb, "-r", f"{url}/to", f"{url}/again")
+
+
+def test_a_file_may_replace_the_folder_that_goes(cairn: Shell, main: User, bucket: str) -> None:
+    url = fill(main, bucket, "from/a", "to/a/b", "x")
+    totals = cairn.rows("cp", "-r", f"{url}/from", f"{url}/to", "--delete", "--yes")[-1]
+    assert (totals["transferred"], totals["deleted"]) == (1, 1)
+    cairn("mv", f"{url}/x", f"{url}/x/y")
+    cairn("mv", f"{url}/x/y", f"{url}/x")
+    assert main.keys(bucket) == ["from/a", "to/a", "x"]
+
+
+def test_every_verb_prints_the_same_fields(cairn: Shell, bucket: str) -> None:
+    url = f"s3://{bucket}"
+    Path("in").mkdir()
+    Path("in/a").write_text("text")
+    for line, source, target in [
+        ("cp in/a {0}/a", "in/a", "{0}/a"), ("cp {0}/a b", "{0}/a", "b"), ("cp {0}/a {0}/b", "{0}/a", "{0}/b"),
+        ("mv {0}/b {0}/c", "{0}/b", "{0}/c"), ("rm {0}/c", "{0}/c", ""), ("cp -r in {0}/d", "in/a", "{0}/d/a"),
+        ("cp -r {0}/d out", "{0}/d/a", "out/a"), ("cp -r {0}/d {0}/e", "{0}/d/a", "{0}/e/a"),
+        ("mv -r {0}/e {0}/f", "{0}/e/a", "{0}/f/a"), ("rm -r -y {0}/f", "{0}/f/a", ""),
+    ]:
+        for options in ["--dry-run"], []:
+            row, *totals = cairn.rows(*line.format(url).split(), *options)
+            outcome = "transferred" if target else "deleted"
+            assert (row["source"], row.get("target", "")) == (source.format(url), target.format(url))
+            assert (row["outcome"], row["dry_run"]) == (outcome, bool(options))
+            counts = [(it[outcome], it["unchanged"], it["skipped"], it["failed"]) for it in totals]
+            assert counts == [(1, 0, 0, 0)] * ("-r" in line)
+
+
+def test_cp_compares_checksums_and_follows_links_on_request(cairn: Shell, main: User, bucket: str) -> None:
+    Path("in").mkdir()
+    Path("in/link").symlink_to("a")
+    for text, options in ("old", []), ("new", ["--checksum", "--follow-links"]):
+        Path("in/a").write_text(text)
+        os.utime("in/a", (1e9, 1e9))
+        cairn("cp", "-r", "in", f"s3://{bucket}", *options)
+    assert main.read(bucket, "a") == main.read(bucket, "link") == b"new"
+
+
+def test_rm_does_not_delete_an_object_twice(cairn: Shell, main: User, bucket: str) -> None:
+    main.s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    url = fill(main, bucket, "a", "b", "dir/c")
+    cairn("rm", f"{url}/dir/", f"{url}/a", code=2)
+    cairn("rm", f"{url}/a", code=5)
+    assert [row["marker"] for row in cairn.rows("ls", f"{url}/a", "--versions")] == [True, False]
+    deleter = Shell(main.with_new_key(policy=json.dumps({"Version": "2012-10-17", "Statement": [
+        {"Effect": "Allow", "Action": "s3:DeleteObject", "Resource": "*"}]})))
+    deleter("rm", f"{url}/b")
+    assert main.keys(bucket) == ["dir/c"]
+
+
 def test_a_denied_name_fails_alone(main: User, bucket: str) -> None:
     url = fill(main, bucket, "a", "b", "c")
     cairn = Shell(main.with_new_key(policy=json.dumps({"Version": "2012-10-17", "Statement": [
         {"Effect": "Allow", "Action": "s3:*", "Resource": "*"},
         {"Effect": "Deny", "Action": "s3:DeleteObject", "Resource": f"arn:aws:s3:::{bucket}/b"}]})))
-    assert "not deleted" in cairn("mv", f"{url}/b", f"{url}/copy", code=4)
-    assert f"failed {url}/b" in cairn("rm", "-r", url, "--yes", code=1)
+    assert "s3:DeleteObject" in cairn("mv", f"{url}/b", f"{url}/copy", code=4)
+    assert main.keys(bucket) == ["a", "b", "c"]
+    assert "not deleted" in cairn("mv", f"{url}/b", f"s3://{main.bucket()}", code=4)
+    assert f"failed {url}/b" in cairn("rm", "-r", url, "--yes", code=4)
     assert main.keys(bucket) == ["b"]
 
 
@@ -250,7 +326,7 @@ def test_a_key_for_one_versioned_bucket_handles_odd_names(store: Store, main: Us
     assert [row["url"] for row in cairn.rows("find", f"{url}/three")] == [f"{url}/three/{n}" for n in sorted(ODD_NAMES)]
     assert [cairn("cp", f"{url}/three/{name}", "-") for name in ODD_NAMES[:-1]] == ODD_NAMES[:-1]
     cairn("mv", f"{url}/one/-x", f"s3://{main.bucket()}", code=4)
-    assert cairn.rows("rm", "-ry", url)[-1]["objects"] == 2 * len(ODD_NAMES)
+    assert cairn.rows("rm", "-ry", url)[-1]["deleted"] == 2 * len(ODD_NAMES)
     assert main.keys(bucket) == []
     assert [row["marker"] for row in cairn.rows("ls", f"{url}/two/-x", "--versions")] == [True, False]
 
@@ -282,3 +358,10 @@ def test_find_filters_by_name_size_time_and_tag(cairn: Shell, main: User, bucket
     assert len(found("--newer-than", "1h")) == 4
     cairn("find", f"{url}/di", code=5)
     cairn("find", url, "--name", "dir/*", code=2)
+    assert "shorter" in cairn("find", url, "--name", "*" * 5000, code=2)
+    assert cairn("find", f"{url}/dir", "--name", "none") == ""
+
+    decomposed = "Re\u0301sume\u0301.PDF"
+    fill(main, bucket, decomposed)
+    assert found("--name", "Résumé.*") == found("-i", "--name", "r?sumÉ.pdf") == [decomposed]
+    assert found("--name", "résumé.*") == []

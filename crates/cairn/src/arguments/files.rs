@@ -1,9 +1,10 @@
-//! The daily verbs: `cairn ls`, `cp`, `mv`, `rm` and `find`. They read their URLs themselves, because a side of a copy
+//! The daily verbs: `cairn ls`, `cp`, `mv`, `rm`, `find` and `share`. They read their URLs themselves, because a side of a copy
 //! can also be a local path.
 
 use super::data::AccountArgs;
-use crate::config::ByteSize;
-use clap::{Args, Subcommand};
+use crate::config::{ByteSize, TimeSpan};
+use clap::{ArgGroup, Args, Subcommand};
+use model::UserName;
 use std::ffi::OsString;
 
 /// The help heading of the options that need `-r`.
@@ -22,6 +23,8 @@ pub enum FileCommand {
     Rm(RmArgs),
     /// Find objects by name, size, time or tag
     Find(FindArgs),
+    /// Print a link with which anybody can download an object
+    Share(ShareArgs),
 }
 
 impl FileCommand {
@@ -33,6 +36,7 @@ impl FileCommand {
             Self::Mv(args) => &args.scope,
             Self::Rm(args) => &args.scope,
             Self::Find(args) => &args.scope,
+            Self::Share(args) => &args.scope,
         };
         &scope.account
     }
@@ -43,14 +47,14 @@ impl FileCommand {
 #[command(mut_arg("cid", |cid| cid.hide(true)))]
 pub struct UrlScope {
     #[command(flatten)]
-    account: AccountArgs,
+    pub account: AccountArgs,
 }
 
 /// `cairn ls`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-A URL that is no folder lists the names that begin with it. If there are none, the exit code is 5.
-For properties, tags and paging, see `cairn object list --help`.
+A URL that is neither a folder nor an object lists the names that begin with it. If there are none,
+the exit code is 5. For properties, tags and paging, see `cairn object list --help`.
 
 Examples:
   cairn ls
@@ -100,6 +104,12 @@ pub struct CpArgs {
     /// With -r: delete what the target has and the source lacks, except for excluded names
     #[arg(long, requires = "recursive", help_heading = FOLDER_HEADING)]
     pub delete: bool,
+    /// With -r: always compare checksums, ignoring modification times, as between two URLs
+    #[arg(long, requires = "recursive", help_heading = FOLDER_HEADING)]
+    pub checksum: bool,
+    /// With -r: upload what symbolic links point to, instead of the links
+    #[arg(long, requires = "recursive", help_heading = FOLDER_HEADING)]
+    pub follow_links: bool,
     /// Do not ask for confirmation before --delete deletes
     #[arg(long, short, help_heading = FOLDER_HEADING)]
     pub yes: bool,
@@ -117,9 +127,10 @@ pub struct CpArgs {
 A target that is a bucket or ends with a slash is a folder: each source keeps its name there. With
 -r, the contents of the source go into the target.
 
-Each object is copied as by `cairn cp`, and then deleted unless it has changed meanwhile. So it
-has both names for a moment, and repeating an interrupted move resumes it. It keeps its properties,
-tags, encryption and expiry, but not its ACL or lock. Old versions stay under the old name.
+Within a bucket, each object is renamed atomically. Into another bucket, it is copied as by
+`cairn cp`, and then deleted unless it has changed meanwhile. Repeating an interrupted move resumes
+it. An object keeps its properties, tags, encryption and expiry, but not its ACL or lock. Old
+versions stay under the old name.
 
 Examples:
   cairn mv s3://photos/cat.jpg s3://photos/2026/tom.jpg
@@ -167,8 +178,8 @@ pub struct RmArgs {
 /// `cairn find`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Prints the URL of each current object that meets all conditions. The whole folder is listed for
-that, so a narrower URL is faster.
+Prints the URL of each current object that meets all conditions. The server reads the whole folder
+for that, so a narrower URL is faster.
 
 Examples:
   cairn find s3://photos --name '*.jpg' --larger 10MiB
@@ -179,6 +190,9 @@ pub struct FindArgs {
     /// The last part of the name matches this pattern, with * and ?; if repeated, any of them
     #[arg(long, value_name = "PATTERN")]
     pub name: Vec<String>,
+    /// With --name: treat upper and lower case as equal
+    #[arg(long, short, requires = "name")]
+    pub ignore_case: bool,
     /// Leave out the objects whose relative path matches, as in 'cache/*'; may be repeated
     #[arg(long, value_name = "PATTERN")]
     pub exclude: Vec<String>,
@@ -201,6 +215,46 @@ pub struct FindArgs {
     scope: UrlScope,
 }
 
+/// `cairn share`.
+#[derive(Debug, Args)]
+#[command(group(ArgGroup::new("task").required(true).args(["url", "list", "end"])))]
+#[command(
+    override_usage = "cairn share [OPTIONS] <URL>\n       cairn share --list\n       cairn share --end <LINK>",
+    after_help = "\
+The link is a presigned S3 URL. It serves the current object of that name, and only while you may
+read it. A link that an access key has made also ends with that key.
+
+The link is printed only once. The console lists the same links under Access.
+
+Examples:
+  cairn share s3://photos/cat.jpg
+  cairn share s3://photos/cat.jpg --expires 7d --s3-url https://s3.example.com
+  cairn share --list
+  cairn share --end CKQ4ZJ7M2XW5RT3B6NYA"
+)]
+pub struct ShareArgs {
+    /// s3://BUCKET/KEY
+    pub url: Option<OsString>,
+    /// How long the link works, at most 7d
+    #[arg(long, value_name = "TIME", default_value = "1d", aliases = ["expire", "expires-in"],
+          conflicts_with_all = ["list", "end"])]
+    pub expires: TimeSpan,
+    /// The address of S3 that the recipient can reach [default: the server's own]
+    #[arg(long, value_name = "URL", env = "CAIRN_S3_URL", hide_env_values = true)]
+    pub s3_url: Option<String>,
+    /// List your links that have not expired
+    #[arg(long)]
+    pub list: bool,
+    /// End a link; pass its ID or the whole link
+    #[arg(long, value_name = "LINK")]
+    pub end: Option<String>,
+    /// For operators: list or end the links of this user
+    #[arg(long, conflicts_with = "url")]
+    pub user: Option<UserName>,
+    #[command(flatten)]
+    pub scope: UrlScope,
+}
+
 /// What a command changes.
 #[derive(Debug, Args)]
 pub struct SelectionArgs {
@@ -219,7 +273,7 @@ pub struct SelectionArgs {
 /// The concurrency of a folder's copy or move.
 #[derive(Debug, Args)]
 pub struct JobsArg {
-    /// With -r: number of concurrent transfers, 1 to 256 [default: 8]
+    /// With -r: number of concurrent transfers, 1 to 256 [default: 8, or 32 within the store]
     #[arg(long = "jobs", id = "jobs", value_name = "NUMBER", requires = "recursive",
           help_heading = FOLDER_HEADING, value_parser = clap::value_parser!(u16).range(1..=256))]
     pub count: Option<u16>,

@@ -1,22 +1,17 @@
 //! Copies and moves between two URLs, of one object or of a folder.
 
 use super::{
-    copy::{self, CopyOptions},
     folder,
     location::ObjectUrl,
-    rename,
     report::{Change, FolderReport, Outcome, Verb},
 };
 use crate::{
     command::data::object::{Exclusions, ObjectContext},
     failure::usage,
 };
-use client::Error;
+use client::{Error, InContainer, Overwrite, requests::FolderTransfer};
 use futures::{StreamExt, TryStreamExt, stream};
-use model::{Condition, Object, ObjectEntry};
-
-/// The default number of objects in progress. They mostly wait for commits, which concurrent ones share.
-const DEFAULT_JOBS: u16 = 8;
+use model::ObjectEntry;
 
 #[derive(Clone, Copy)]
 pub enum Operation {
@@ -34,25 +29,32 @@ pub struct StoreTransfer<'a> {
 
 impl StoreTransfer<'_> {
     pub async fn object(&self, from: &ObjectUrl, to: &ObjectUrl) -> anyhow::Result<()> {
-        match self.apply(from, to, false).await {
-            Ok(_) => Ok(self.change(from, to).show(self.context.output)?),
+        match self.apply(from, to).await {
+            Ok(()) => Ok(self.change(from, to).show(self.context.output)?),
             Err(error) => Err(self.explain(from, to, error).await),
         }
     }
 
-    /// Transfers the contents of the folder `from` into the folder `to`.
+    /// Transfers the contents of the folder `from` into the folder `to`. `afterwards` adds to the report, unless the
+    /// transfer was cut short.
     pub async fn folder(
         &self,
         (from, to): (&ObjectUrl, &ObjectUrl),
         exclusions: &Exclusions,
         jobs: Option<u16>,
+        afterwards: impl AsyncFnOnce(&mut FolderReport) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
-        if from.contains(to) {
-            return Err(usage!("the target {to} is within the source {from}: choose another one"));
-        }
+        let transfer =
+            FolderTransfer::new(&self.bucket(from), &from.key, &self.bucket(to), &to.key)
+                .map_err(|error| usage!("{error}"))?
+                .overwrite(self.overwrite())
+                .dry_run(self.dry_run);
         let mut report = FolderReport::new(self.verb(), self.dry_run, self.context.output);
-        let jobs = jobs.unwrap_or(DEFAULT_JOBS).into();
-        let ending = self.pages((from, to), exclusions, jobs, &mut report).await;
+        let jobs = jobs.map_or(FolderTransfer::JOBS, usize::from);
+        let mut ending = self.pages(&transfer, (from, to), exclusions, jobs, &mut report).await;
+        if ending.is_ok() {
+            ending = afterwards(&mut report).await;
+        }
         match report.finish(ending) {
             Ok(()) => Ok(()),
             Err(error) => Err(self.explain(from, to, error).await),
@@ -61,12 +63,13 @@ impl StoreTransfer<'_> {
 
     async fn pages(
         &self,
+        transfer: &FolderTransfer,
         (from, to): (&ObjectUrl, &ObjectUrl),
         exclusions: &Exclusions,
         jobs: usize,
         report: &mut FolderReport,
     ) -> anyhow::Result<()> {
-        let mut pages = folder::pages(folder::listing(self.context, from), from, exclusions);
+        let mut pages = folder::pages(transfer.list(), from, exclusions);
         while let Some(page) = pages.try_next().await? {
             let work = Vec::from_iter(page.iter().map(|entry| {
                 let bytes = folder::size_of_entry(entry);
@@ -74,12 +77,9 @@ impl StoreTransfer<'_> {
                 async move {
                     let name = from.relative(&entry.name);
                     let (source, target) = (from.join(name), to.join(name));
-                    let mut transfer = *self;
-                    if folder::may_serve_excluded(entry, exclusions) {
-                        transfer.operation = Operation::Copy;
-                    }
-                    let result = Box::pin(transfer.entry(from, entry, &source, &target)).await;
+                    let result = self.entry(transfer, entry, exclusions).await;
                     progress.advance(bytes);
+                    let result = result.map_err(|error| self.advise(error, &target));
                     (self.change(&source, &target), bytes, result)
                 }
             }));
@@ -91,67 +91,59 @@ impl StoreTransfer<'_> {
         if report.is_empty() { Err(folder::nothing_matches(from)) } else { Ok(()) }
     }
 
-    /// Transfers one listed object of the folder `source_folder`.
     async fn entry(
         &self,
-        source_folder: &ObjectUrl,
+        transfer: &FolderTransfer,
         entry: &ObjectEntry,
-        from: &ObjectUrl,
-        to: &ObjectUrl,
-    ) -> anyhow::Result<Outcome> {
-        // Such a target could replace another source, and a repeated command would take it for one.
-        if source_folder.contains(to) {
-            anyhow::bail!("its target {to} is within the source: go through another folder");
+        exclusions: &Exclusions,
+    ) -> Result<Outcome, Error> {
+        if self.verb() == Verb::Move && !folder::may_serve_excluded(entry, exclusions) {
+            return transfer.move_entry(entry).await.map(|()| Outcome::Changed);
         }
-        if to.key.is_empty() && entry.size == 0 {
-            return self.folder_marker(from, entry).await;
-        }
-        self.apply(from, to, true).await
+        // The folder's marker that a move leaves for excluded files is copied as `cp` would.
+        let is_copied = transfer.clone().overwrite(Overwrite::Always).copy_entry(entry).await?;
+        Ok(if is_copied { Outcome::Changed } else { Outcome::Unchanged })
     }
 
-    /// The empty object that stands for the source folder needs no copy if the target is a whole bucket.
-    async fn folder_marker(&self, url: &ObjectUrl, entry: &ObjectEntry) -> anyhow::Result<Outcome> {
-        if self.verb() == Verb::Copy {
-            return Ok(Outcome::Unchanged);
+    async fn apply(&self, from: &ObjectUrl, to: &ObjectUrl) -> anyhow::Result<()> {
+        let (bucket, account) = (self.bucket(from), &self.context.account);
+        let (source, target) = (from.object()?, to.object()?);
+        let copy = bucket.copy_object(&source, &target);
+        let copy = copy.to_container(account, &to.bucket).overwrite(self.overwrite());
+        let rename = bucket.rename_object(&source, &target);
+        let rename = rename.to_container(account, &to.bucket).overwrite(self.overwrite());
+        let failures = match self.operation {
+            Operation::Copy if self.dry_run => copy.check().await.map(|()| Vec::new()),
+            Operation::Copy => copy.await.map(|copied| copied.failures),
+            Operation::Move { .. } if self.dry_run => rename.check().await.map(|()| Vec::new()),
+            Operation::Move { .. } => rename.await.map(|copied| copied.failures),
+        };
+        for failure in failures.map_err(|error| self.advise(error, to))? {
+            self.context.output.note(&format!("note: {failure}"));
         }
-        if !self.dry_run {
-            let ObjectContext { client, account, .. } = self.context;
-            let removal = client.remove_object(account, &url.bucket, &entry.name);
-            removal.condition(Condition::Size(0)).await?;
-        }
-        Ok(Outcome::Changed)
+        Ok(())
     }
 
-    async fn apply(
-        &self,
-        from: &ObjectUrl,
-        to: &ObjectUrl,
-        skips_equal: bool,
-    ) -> anyhow::Result<Outcome> {
-        let context = self.context;
+    fn bucket(&self, url: &ObjectUrl) -> InContainer {
+        self.context.client.container(&self.context.account, &url.bucket)
+    }
+
+    fn overwrite(&self) -> Overwrite {
         match self.operation {
-            Operation::Move { overwrite } if self.dry_run => {
-                let source = copy::show(context, from).await?;
-                rename::target_conditions(context, &source, to, overwrite).await?;
-            }
-            Operation::Move { overwrite } => {
-                rename::move_object(context, from, to, overwrite).await?;
-            }
-            Operation::Copy => {
-                let source = copy::show(context, from).await?;
-                let target = copy::show_target(context, to).await?;
-                let is_current = |target: Object| {
-                    copy::is_copy_of(&target, &source) && target.entry.delete_at.is_none()
-                };
-                if skips_equal && target.is_some_and(is_current) {
-                    return Ok(Outcome::Unchanged);
-                }
-                if !self.dry_run {
-                    copy::copy_object(context, (from, &source), to, CopyOptions::default()).await?;
-                }
-            }
+            Operation::Copy | Operation::Move { overwrite: true } => Overwrite::Always,
+            Operation::Move { overwrite: false } => Overwrite::IfEqual,
         }
-        Ok(Outcome::Changed)
+    }
+
+    /// Names the option that replaces a target which is in the way.
+    fn advise(&self, error: Error, target: &ObjectUrl) -> anyhow::Error {
+        match error {
+            Error::AlreadyExists(error) if self.overwrite() == Overwrite::IfEqual => {
+                let message = format!("{target} exists: add --overwrite to replace it");
+                model::Error::new(error.kind, error.subject, message).into()
+            }
+            error => error.into(),
+        }
     }
 
     fn verb(&self) -> Verb {

@@ -1,21 +1,19 @@
-//! The daily verbs: `cairn ls`, `cp`, `mv`, `rm` and `find`. Listings, uploads, downloads and single deletions are
+//! The daily verbs: `cairn ls`, `cp`, `mv`, `rm`, `find` and `share`. Listings, uploads, downloads and single deletions are
 //! those of `cairn object`.
 
 mod between;
-mod copy;
+mod clashes;
 mod cp;
-mod filter;
 mod find;
 mod folder;
 mod local;
 mod location;
 mod ls;
 mod mv;
-mod rename;
-mod report;
 mod rm;
+mod share;
 
-use super::object::ObjectContext;
+use super::{object::ObjectContext, report};
 use crate::{
     arguments::FileCommand,
     command::common::session,
@@ -34,6 +32,7 @@ pub async fn run(command: FileCommand, output: Output) -> anyhow::Result<Exit> {
         FileCommand::Ls(args) => ls::run(context, &args).await.map(|()| Exit::Ok),
         FileCommand::Cp(args) => Box::pin(cp::run(context, &args)).await,
         FileCommand::Mv(args) => Box::pin(mv::run(context, &args)).await,
+        FileCommand::Share(args) => share::run(context, &args).await.map(|()| Exit::Ok),
         FileCommand::Rm(args) => rm::run(context, &args).await,
         FileCommand::Find(args) => find::run(context, &args).await.map(|()| Exit::Ok),
     }
