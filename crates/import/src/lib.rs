@@ -23,6 +23,5 @@ mod witness;
 
 pub use config::{Config, LoginReader, Mode, SourceLogin};
 pub use report::{BucketReport, BucketState, Difference, Event, Phase, user_difference_id};
-pub use rights::pattern::matches as matches_wildcards;
 pub use run::run;
 pub use source::swift::parse_listing as parse_swift_listing;

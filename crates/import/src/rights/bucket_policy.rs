@@ -10,7 +10,7 @@ use super::{
     request::AtCairn,
     version_actions::add_version_actions,
 };
-use model::{AccountName, ContainerName};
+use model::{AccountName, ContainerName, wildcard};
 use s3::{
     access::{Policy, S3Caller},
     settings::BucketSettings,
@@ -55,7 +55,7 @@ pub fn from_minio(
     let allows_new_action = |action: &String| {
         NEW_ACTIONS
             .iter()
-            .any(|new| pattern::matches(&action.to_lowercase(), &new.name().to_lowercase()))
+            .any(|new| wildcard::matches(&action.to_lowercase(), &new.name().to_lowercase()))
     };
     if public_actions(&mut policy).iter().any(allows_new_action)
         && let Some(Value::Array(all)) = policy.get_mut("Statement")

@@ -9,7 +9,7 @@ use super::{
     samples::Samples,
 };
 use jiff::Timestamp;
-use model::ContainerName;
+use model::{ContainerName, wildcard};
 use s3::route::check_bucket_name;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -200,7 +200,7 @@ impl Comparison<'_> {
 /// For each pattern, whether it matches the bucket, and which objects it matches there.
 fn matched_in<'a>(patterns: &'a BTreeSet<String>, bucket: &str) -> Vec<(bool, BTreeSet<&'a str>)> {
     let matched = |pattern: &'a String| {
-        (pattern::matches(pattern, bucket), pattern::keys_in(pattern, bucket))
+        (wildcard::matches(pattern, bucket), pattern::keys_in(pattern, bucket))
     };
     patterns.iter().map(matched).collect()
 }

@@ -1,10 +1,8 @@
 //! A model of MinIO's decision, as observed with its release of January 2025.
 
-use super::{
-    bucket_arns::values,
-    pattern::{self, S3_ARN},
-};
+use super::{bucket_arns::values, pattern::S3_ARN};
 use jiff::Timestamp;
+use model::wildcard;
 use s3::access::CidrRange;
 use serde_json::Value;
 
@@ -69,7 +67,7 @@ pub fn parse(policy: &Value) -> Vec<Statement> {
 /// Whether a statement of a bucket policy has the principal `*`.
 pub fn is_for_all(statement: &Value) -> bool {
     let principal = &statement["Principal"];
-    strings(principal.get("AWS").unwrap_or(principal)).any(|name| pattern::matches(&name, ""))
+    strings(principal.get("AWS").unwrap_or(principal)).any(|name| wildcard::matches(&name, ""))
 }
 
 fn strings(element: &Value) -> impl Iterator<Item = String> {
@@ -171,13 +169,13 @@ impl Statement {
     pub fn covers(&self, resource: &str, values: KeyValues<'_>) -> bool {
         self.resources.has(|listed| {
             let listed = substituted(listed, values);
-            listed == resource.trim_end_matches('/') || pattern::matches(&listed, resource)
+            listed == resource.trim_end_matches('/') || wildcard::matches(&listed, resource)
         })
     }
 
     fn applies(&self, action: &str, resource: &str, values: KeyValues<'_>) -> bool {
         let names_action = |listed: &str| {
-            pattern::matches(listed, action)
+            wildcard::matches(listed, action)
                 || (listed == "s3:GetObjectVersion" && action == "s3:GetObject")
         };
         self.actions.has(names_action)
@@ -225,7 +223,7 @@ fn is_in_order(order: &str, value: &str, listed: &str) -> bool {
 
 fn is_match(operator: &str, listed: &str, value: &str) -> bool {
     match operator {
-        "StringLike" => pattern::matches(listed, value),
+        "StringLike" => wildcard::matches(listed, value),
         "StringEqualsIgnoreCase" | "Bool" => listed.to_lowercase() == value.to_lowercase(),
         "IpAddress" => {
             let pair = CidrRange::parse(listed).zip(value.parse().ok());

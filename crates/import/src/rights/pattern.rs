@@ -1,36 +1,12 @@
-//! Patterns with the wildcards `*` and `?`, and what becomes of a resource pattern when buckets are renamed.
+//! What a resource pattern with `*` and `?` covers, and what becomes of it when buckets are renamed.
 
+use model::wildcard::matches;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub const S3_ARN: &str = "arn:aws:s3:::";
 
 /// The new names of buckets, by their names at the source.
 pub type Renames = BTreeMap<String, String>;
-
-pub fn matches(pattern: &str, text: &str) -> bool {
-    let mut pattern = pattern.chars();
-    let mut text = text.chars();
-    // Where to go on if the last `*` must take one more character.
-    let mut retry = None;
-    loop {
-        let wanted = pattern.next();
-        if wanted == Some('*') {
-            retry = Some((pattern.clone(), text.clone()));
-            continue;
-        }
-        match (wanted, text.next()) {
-            (None, None) => return true,
-            (Some(wanted), Some(found)) if wanted == found || wanted == '?' => continue,
-            _ => {}
-        }
-        let Some((after_star, rest)) = &mut retry else { return false };
-        if rest.next().is_none() {
-            return false;
-        }
-        pattern = after_star.clone();
-        text = rest.clone();
-    }
-}
 
 /// The patterns for the objects of a bucket that a pattern for `BUCKET/KEY` matches.
 pub fn keys_in<'a>(pattern: &'a str, bucket: &str) -> BTreeSet<&'a str> {

@@ -1,9 +1,7 @@
 //! Keeps the meaning of MinIO's policies, in which an action on an object also covers its versions.
 
-use super::{
-    bucket_arns::{statements, texts},
-    pattern::matches,
-};
+use super::bucket_arns::{statements, texts};
+use model::wildcard::matches;
 use serde_json::{Map, Value};
 
 const DELETE_VERSION: &str = "s3:DeleteObjectVersion";

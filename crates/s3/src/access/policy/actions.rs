@@ -3,13 +3,16 @@
 use super::{
     dialect::{PolicyDialect, PolicyKind},
     json::malformed,
-    pattern::{self, StepBudget},
 };
 use crate::{
     Result,
     access::action::{self, ActionBits},
 };
-use model::{Action, action::Service};
+use model::{
+    Action,
+    action::Service,
+    wildcard::{self, StepBudget},
+};
 
 /// The services whose actions are evaluated.
 const SERVICES: [&str; 5] = ["s3", "iam", "sts", "kms", "cairn"];
@@ -26,7 +29,7 @@ pub struct ActionPattern {
 
 impl ActionPattern {
     pub fn parse(text: &str, dialect: &PolicyDialect) -> Result<Self> {
-        let encoded = pattern::encode_wildcards(&text.to_ascii_lowercase());
+        let encoded = wildcard::encode(&text.to_ascii_lowercase());
         let mut parsed = Self { text: text.to_owned(), encoded, bits: 0 };
         parsed.bits = parsed.known().fold(0, |bits, action| bits | action::bit(action));
         let is_valid = match dialect.kind {
@@ -69,14 +72,14 @@ impl ActionPattern {
     }
 
     pub fn matches(&self, lowercase: &str, steps: &StepBudget) -> bool {
-        pattern::matches(&self.encoded, lowercase, steps)
+        wildcard::matches_encoded(&self.encoded, lowercase, steps)
     }
 
     /// The known actions that match.
     pub fn known(&self) -> impl Iterator<Item = Action> {
-        let candidates = action::with_prefix(pattern::before_wildcards(&self.encoded));
+        let candidates = action::with_prefix(wildcard::before_wildcards(&self.encoded));
         candidates
-            .filter(|(name, _)| self.matches(name, &StepBudget::default()))
+            .filter(|(name, _)| self.matches(name, &StepBudget::unlimited()))
             .map(|(_, action)| *action)
     }
 

@@ -12,38 +12,13 @@ use crate::{
         request::AnyRequest,
     },
 };
+use model::wildcard::{
+    self, ANY_CHARACTER, ANY_TEXT, STEP_BYTES, StepBudget, before_wildcards, matches_encoded,
+};
 use std::{borrow::Cow, cell::Cell};
 
 /// The step budget for all policies of a request. Without it, a hostile policy could occupy a CPU for seconds.
 const MAX_STEPS: usize = 200_000;
-
-/// The bytes that are copied or searched in one step.
-const STEP_BYTES: usize = 16;
-
-/// The encodings of `*` and `?`. UTF-8 never contains these bytes, so the value of a variable is never a wildcard.
-const ANY_TEXT: u8 = 0xFF;
-const ANY_CHARACTER: u8 = 0xFE;
-
-/// The number of evaluation steps used.
-#[derive(Default)]
-pub struct StepBudget(Cell<usize>);
-
-impl StepBudget {
-    /// Charges `steps`, and returns whether the budget allows them.
-    pub fn charge(&self, steps: usize) -> bool {
-        self.0.set(self.0.get().saturating_add(steps));
-        !self.is_exhausted()
-    }
-
-    /// Charges the steps for copying or searching `bytes` bytes.
-    fn charge_bytes(&self, bytes: usize) -> bool {
-        self.charge(1 + bytes / STEP_BYTES)
-    }
-
-    pub fn is_exhausted(&self) -> bool {
-        self.0.get() > MAX_STEPS
-    }
-}
 
 /// The state that the policies of one request share.
 pub struct PolicyEvaluation<'a> {
@@ -64,7 +39,7 @@ impl<'a> PolicyEvaluation<'a> {
             action_bit: action::bit(request.action()),
             action: request.action().name().to_ascii_lowercase(),
             resource: request.resource(),
-            steps: StepBudget::default(),
+            steps: StepBudget::new(MAX_STEPS),
             used_unknown_value: Cell::new(false),
         }
     }
@@ -123,7 +98,7 @@ impl PolicyPattern {
         let split = |text: &str| -> (Box<[u8]>, usize) {
             let variable_at = if dialect.variables { text.find("${") } else { None };
             let plain = &text[..variable_at.unwrap_or(text.len())];
-            let bytes = if wildcards { encode_wildcards(plain) } else { plain.into() };
+            let bytes = if wildcards { wildcard::encode(plain) } else { plain.into() };
             (bytes.into(), plain.len())
         };
         let (start, length) = split(text);
@@ -227,13 +202,14 @@ impl PolicyPattern {
     }
 
     pub fn matches(&self, evaluation: &PolicyEvaluation<'_>, text: &str) -> bool {
-        self.expand(evaluation).is_some_and(|pattern| matches(&pattern, text, &evaluation.steps))
+        self.expand(evaluation)
+            .is_some_and(|pattern| matches_encoded(&pattern, text, &evaluation.steps))
     }
 
     /// Whether every text that begins with `prefix` is sure to match.
     pub fn matches_all_with_prefix(&self, evaluation: &PolicyEvaluation<'_>, prefix: &str) -> bool {
         self.expand(evaluation).is_some_and(|pattern| {
-            pattern.ends_with(&[ANY_TEXT]) && matches(&pattern, prefix, &evaluation.steps)
+            pattern.ends_with(&[ANY_TEXT]) && matches_encoded(&pattern, prefix, &evaluation.steps)
         })
     }
 
@@ -300,68 +276,4 @@ fn variable(inside: &str, dialect: &PolicyDialect) -> Result<PatternPiece> {
     let (name, default) = inside.split_once(',').map_or((inside, None), |(a, b)| (a, Some(b)));
     let default = default.map(|text| text.trim().trim_matches('\'').to_owned());
     Ok(PatternPiece::Variable(Box::new((ConditionKey::parse(name.trim(), dialect)?, default))))
-}
-
-/// Encodes a text with wildcards for [`matches()`].
-pub fn encode_wildcards(text: &str) -> Vec<u8> {
-    let byte = |byte| match byte {
-        b'*' => ANY_TEXT,
-        b'?' => ANY_CHARACTER,
-        other => other,
-    };
-    text.bytes().map(byte).collect()
-}
-
-/// The start of an encoded pattern, up to its first wildcard.
-pub fn before_wildcards(pattern: &[u8]) -> &[u8] {
-    pattern.split(|byte| *byte >= ANY_CHARACTER).next().unwrap_or_default()
-}
-
-/// Whether a pattern matches all of a text. The ends of the pattern are compared in place, and only the
-/// segments between two `*` are searched for, so a long text costs little.
-pub fn matches(pattern: &[u8], text: &str, steps: &StepBudget) -> bool {
-    let mut segments = pattern.split(|byte| *byte == ANY_TEXT);
-    let first = segments.next().filter(|_| steps.charge_bytes(pattern.len()));
-    let Some(rest) = first.and_then(|first| strip_start(first, text, steps)) else { return false };
-    let Some(last) = segments.next_back() else { return rest.is_empty() };
-    let Some(middle) = strip_end(last, rest, steps) else { return false };
-    segments.try_fold(middle, |rest, segment| after_first_match(segment, rest, steps)).is_some()
-}
-
-fn strip_start<'a>(segment: &[u8], text: &'a str, steps: &StepBudget) -> Option<&'a str> {
-    let mut start = 0;
-    for &expected in segment {
-        let actual = *text.as_bytes().get(start).filter(|_| steps.charge(1))?;
-        start = match expected {
-            ANY_CHARACTER => text.ceil_char_boundary(start + 1),
-            _ if expected == actual => start + 1,
-            _ => return None,
-        };
-    }
-    text.get(start..)
-}
-
-fn strip_end<'a>(segment: &[u8], text: &'a str, steps: &StepBudget) -> Option<&'a str> {
-    let mut end = text.len();
-    for &expected in segment.iter().rev() {
-        let last = end.checked_sub(1).filter(|_| steps.charge(1))?;
-        end = match expected {
-            ANY_CHARACTER => text.floor_char_boundary(last),
-            _ if expected == text.as_bytes()[last] => last,
-            _ => return None,
-        };
-    }
-    text.get(..end)
-}
-
-/// The text after the first match of a segment.
-fn after_first_match<'a>(segment: &[u8], text: &'a str, steps: &StepBudget) -> Option<&'a str> {
-    let Ok(literal) = str::from_utf8(segment) else {
-        // The segment has a `?`, so each position is tried.
-        let mut positions = text.char_indices().take_while(|_| !steps.is_exhausted());
-        return positions.find_map(|(at, _)| strip_start(segment, &text[at..], steps));
-    };
-    let rest = text.split_once(literal).map(|(_, rest)| rest);
-    steps.charge_bytes(text.len() - rest.map_or(0, str::len));
-    rest
 }

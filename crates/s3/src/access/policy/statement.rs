@@ -8,7 +8,7 @@ use super::{
     dialect::{PolicyDialect, PolicyKind},
     json::{JsonMembers, PolicyJson, malformed},
     minio,
-    pattern::{PolicyEvaluation, PolicyPattern, StepBudget},
+    pattern::{PolicyEvaluation, PolicyPattern},
     principal::{PolicyVerdict, Principal},
     resource::ResourcePattern,
 };
@@ -19,7 +19,10 @@ use crate::{
         request::{AnyRequest, Keys, WebIdentity},
     },
 };
-use model::{AccountName, Action, action::Service, error_condition::STATEMENT_NEVER_APPLIES};
+use model::{
+    AccountName, Action, action::Service, error_condition::STATEMENT_NEVER_APPLIES,
+    wildcard::StepBudget,
+};
 
 const ONLY_DENIED: &str = "a policy can deny a cairn: action, but only a base role grants it";
 
@@ -315,7 +318,7 @@ impl PolicyStatement {
     pub fn is_open_to(&self, issuer: &str, account: Option<&AccountName>) -> bool {
         let is_issuer = |principal: &Principal| matches!(principal, Principal::Provider { issuer: named, .. } if named == issuer);
         let takes_tokens = |action: &ActionPattern| {
-            action.matches("sts:assumerolewithwebidentity", &StepBudget::default())
+            action.matches("sts:assumerolewithwebidentity", &StepBudget::unlimited())
         };
         let selects =
             |condition: &PolicyCondition| condition.selects_holders(issuer, &self.conditions);

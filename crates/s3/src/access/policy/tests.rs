@@ -1,7 +1,4 @@
-use super::{
-    Policy,
-    pattern::{StepBudget, encode_wildcards, matches},
-};
+use super::Policy;
 use crate::{
     Code,
     access::decide::tests::{
@@ -343,16 +340,6 @@ fn long_policy_evaluates_long_keys_and_headers() {
     }
 }
 
-fn matches_naively(pattern: &[char], text: &[char]) -> bool {
-    match (pattern, text) {
-        (['*', rest @ ..], _) => (0..=text.len()).any(|at| matches_naively(rest, &text[at..])),
-        ([p, pattern @ ..], [t, text @ ..]) => {
-            (*p == '?' || p == t) && matches_naively(pattern, text)
-        }
-        _ => pattern.is_empty() && text.is_empty(),
-    }
-}
-
 /// Generates statements, many of them valid.
 fn statements() -> impl Strategy<Value = Value> {
     let condition = "(ForAnyValue:|ForAllValues:)?(String(Not)?(Like|Equals)|Null|NumericLessThan|\
@@ -366,13 +353,6 @@ fn statements() -> impl Strategy<Value = Value> {
 }
 
 proptest! {
-    #[test]
-    fn wildcards_match_as_defined(pattern in "[aéè*?]{0,8}", text in "[aéè]{0,8}") {
-        let [p, t] = [&pattern, &text].map(|text| text.chars().collect::<Vec<_>>());
-        let is_match = matches(&encode_wildcards(&pattern), &text, &StepBudget::default());
-        prop_assert_eq!(is_match, matches_naively(&p, &t));
-    }
-
     #[test]
     fn damaged_policy_is_kept_verbatim_or_rejected(
         statement in statements(), at: prop::sample::Index, damage in "[\\[\\]{}\",:\\\\é0]{0,2}",

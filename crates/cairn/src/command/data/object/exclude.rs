@@ -1,6 +1,7 @@
 //! The patterns of `--exclude`.
 
 use crate::{failure::usage, output::printable};
+use model::wildcard;
 
 /// Patterns for relative paths, as in `aws s3`: `*` is any text, also with slashes, and `?` is one character. As
 /// in rsync, a pattern that matches a directory excludes all below it.
@@ -41,7 +42,7 @@ impl Exclusions {
     /// Whether a path is excluded. A directory's path ends with a slash, and is excluded if all below it is.
     pub fn excludes(&self, relative: &str) -> bool {
         self.0.iter().any(|pattern| {
-            let matches = |path: &str| import::matches_wildcards(pattern, path);
+            let matches = |path: &str| wildcard::matches(pattern, path);
             let applies_to_path = pattern.ends_with('*') || !relative.ends_with('/');
             let mut directories = relative.match_indices('/').map(|(end, _)| &relative[..end]);
             (applies_to_path && matches(relative)) || directories.any(matches)
