@@ -7,6 +7,7 @@ pub(crate) mod chunk;
 pub(crate) mod description;
 pub(crate) mod details;
 pub(crate) mod event;
+pub(crate) mod filter;
 pub(crate) mod job;
 pub(crate) mod lock;
 pub(crate) mod object;

@@ -1,5 +1,7 @@
 //! Listing the objects of a container.
 
+mod search;
+
 use crate::{
     Client, Error,
     builder::{DEFAULT_LIMIT, lists},
@@ -12,6 +14,7 @@ use futures::{
 };
 use model::{
     AccountName, AuthoredEntry, ContainerName, ListQuery, ListedName, Listing, ObjectEntry,
+    ObjectFilter, ObjectMatcher, Ranking,
 };
 use proto::v1::{self, metadata_client::MetadataClient};
 
@@ -22,6 +25,7 @@ impl Client {
         ListObjects {
             handle: self.handle(account, container),
             query: ListQuery { limit: DEFAULT_LIMIT, rules: self.rules, ..ListQuery::default() },
+            filter: ObjectFilter::default(),
         }
     }
 }
@@ -31,6 +35,7 @@ impl Client {
 pub struct ListObjects {
     handle: ContainerHandle,
     query: ListQuery,
+    filter: ObjectFilter,
 }
 
 lists!(ListObjects => ObjectEntry);
@@ -69,11 +74,24 @@ impl ListObjects {
         self
     }
 
+    /// Lists only the rows that meet a filter. The leader applies it, so the other rows do not cross the network. A
+    /// filter by tag implies [`Self::tags`].
+    pub fn filter(mut self, filter: ObjectFilter) -> Self {
+        self.filter = filter;
+        self
+    }
+
     /// Returns one page of at most 1,000 entries with their writers. A page before the last may be empty.
     #[boxed]
     pub async fn page_with_writers(&self) -> Result<Listing<AuthoredEntry>, Error> {
+        let mut matcher = ObjectMatcher::new(&self.filter, &self.query.prefix)?;
         let request = v1::ListObjectsRequest { writers: true, ..self.request() };
-        Ok(self.send(request).await?.try_into()?)
+        let mut page: Listing<AuthoredEntry> = self.send(request).await?.try_into()?;
+        page.items.retain(|row| match row {
+            ListedName::Entry(authored) => matcher.matches_entry(&authored.entry),
+            ListedName::Prefix(prefix) => matcher.matches_prefix(prefix),
+        });
+        Ok(page)
     }
 
     /// Like [`Self::entries`], with the writers.
@@ -97,19 +115,35 @@ impl ListObjects {
         Ok(list.send(request).await?.irreversible_changes)
     }
 
-    /// Reads one page with one call. Among many deleted names, the page can be empty although more follow. Awaiting
-    /// the builder skips such pages, for however long that takes.
+    /// Reads one page with one call. Among many names that are deleted or filtered out, the page can be empty although
+    /// more follow. Awaiting the builder skips such pages, for however long that takes.
     #[boxed]
     pub async fn page(&self) -> Result<Listing<ObjectEntry>, Error> {
-        Ok(self.send(self.request()).await?.try_into()?)
+        self.ranked_page(None).await
     }
 
+    async fn ranked_page(&self, ranking: Option<Ranking>) -> Result<Listing<ObjectEntry>, Error> {
+        let mut matcher = ObjectMatcher::new(&self.filter, &self.query.prefix)?;
+        let request = v1::ListObjectsRequest {
+            filter: (!self.filter.is_empty()).then(|| self.filter.clone().into()),
+            ranking: ranking.map(Into::into),
+            ..self.request()
+        };
+        let mut page: Listing<ObjectEntry> = self.send(request).await?.try_into()?;
+        // A leader of the previous release ignores the filter, and no leader tests tags that it may have to hide.
+        page.items.retain(|row| matcher.matches(row));
+        Ok(page)
+    }
+
+    /// The request for the rows from which the filter selects.
     fn request(&self) -> v1::ListObjectsRequest {
+        let mut query = self.query.clone();
+        query.tags |= !self.filter.tags.is_empty();
         v1::ListObjectsRequest {
             account: self.handle.account.to_string(),
             container: self.handle.container.to_string(),
-            query: Some(self.query.clone().into()),
-            writers: false,
+            query: Some(query.into()),
+            ..Default::default()
         }
     }
 

@@ -6,6 +6,7 @@ mod key_logins;
 mod key_objects;
 mod policies;
 mod replication;
+mod searches;
 
 use crate::cluster::{StoreFixture, account, container};
 use cairn_client::{Error, Properties, UserKey, UserName, admin::Role};

@@ -6,7 +6,7 @@
 //! With a runtime of one thread, as in the simulation, everything stays on that thread.
 
 use boxed::boxed;
-use model::{Error, ErrorKind, error_condition::overloaded};
+use model::{AccountName, Error, ErrorKind, error_condition::overloaded};
 use parking_lot::Mutex;
 use proto::ResourceNames;
 use std::{
@@ -41,6 +41,11 @@ static CALLS: ScanPool = ScanPool::new("scan-call");
 
 /// One permit for each thread of [`CALLS`], shared among containers and accounts.
 static CALL_THREADS: LazyLock<Budget> = LazyLock::new(|| Budget::new(thread_count() as u64));
+
+/// One permit for each search that runs, shared among accounts. A search keeps a core busy for as long as its client
+/// asks for pages, so searches get half of the cores.
+static SEARCH_THREADS: LazyLock<Budget> =
+    LazyLock::new(|| Budget::new((core_count() / 2).clamp(1, thread_count() / 4) as u64));
 
 /// The running [`Turn`]s by number, so the oldest is first.
 static TURNS: Mutex<BTreeMap<u64, Stopwatch>> = Mutex::new(BTreeMap::new());
@@ -157,6 +162,31 @@ async fn run_in_turns(tenant: Tenant, mut handler: Work<()>) -> Result<(), Error
     Ok(())
 }
 
+/// Runs the scan of a filtered or ranked listing in the pool for calls. Accounts take turns, so a search waits for about
+/// one page of each other account.
+///
+/// A handler of [`run_listing`] may await this: the place in the queue and the permit belong to a task of their own.
+///
+/// # Errors
+/// Other searches leave no thread in time.
+pub async fn run_search<T: Send + 'static>(
+    account: &AccountName,
+    search: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Error> {
+    if !is_multi_threaded() {
+        return Ok(search());
+    }
+    let tenant = Tenant::account(AccountTag::of(account.as_str()));
+    let in_turn = async move {
+        let Some(thread) = SEARCH_THREADS.acquire(tenant, 1, QUEUE_TIMEOUT).await else {
+            return Err(overloaded(ErrorKind::Unavailable, "the call waits behind other searches"));
+        };
+        let _turn = Turn::begin(thread);
+        Ok(search())
+    };
+    CALLS.run(in_turn).await
+}
+
 /// Runs a handler that scans and writes in the pool for calls. The handler counts against its tenant's share of the
 /// threads until it ends: if it waited for a thread in between, it could hold a place in Raft's queue.
 ///
@@ -251,8 +281,11 @@ async fn wait_for_thread(tenant: Tenant) -> Permit {
 }
 
 fn thread_count() -> usize {
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    (2 * cores).clamp(MIN_THREADS, MAX_THREADS)
+    (2 * core_count()).clamp(MIN_THREADS, MAX_THREADS)
+}
+
+fn core_count() -> usize {
+    std::thread::available_parallelism().map_or(1, usize::from)
 }
 
 fn is_multi_threaded() -> bool {
@@ -331,5 +364,31 @@ mod tests {
         end_of_purges.set(()).unwrap();
         assert_eq!(other.expect("not within 60 s: a thread beside the purges"), Ok(7));
         assert!(purges.join_all().await.iter().any(Result::is_ok));
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn searches_leave_half_of_the_cores_and_all_listings_free() {
+        let end_of_searches = Arc::new(OnceLock::new());
+        let (begun, mut has_begun) = tokio::sync::mpsc::unbounded_channel();
+        let mut searches = JoinSet::new();
+        for number in 0..2 * MAX_THREADS {
+            let account: AccountName = format!("searcher{number}").parse().unwrap();
+            let (end, begun) = (end_of_searches.clone(), begun.clone());
+            let search = move || {
+                begun.send(()).unwrap();
+                *end.wait()
+            };
+            searches.spawn(async move { run_search(&account, search).await });
+        }
+        has_begun.recv().await.unwrap();
+
+        let tenant = Tenant::container(AccountTag::of("searcher0"), "listed");
+        let listing = run_listing(tenant, Box::pin(async { 7 }));
+        let listing = tokio::time::timeout(Duration::from_secs(60), listing).await;
+        let running = 1 + has_begun.len();
+        end_of_searches.set(()).unwrap();
+        assert_eq!(listing.expect("not within 60 s: a listing beside the searches"), Ok(7));
+        assert!(running <= (core_count() / 2).max(1), "{running} searches ran at once");
+        assert!(searches.join_all().await.iter().any(Result::is_ok));
     }
 }

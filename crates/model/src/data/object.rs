@@ -285,6 +285,17 @@ impl ObjectEntry {
         self.mime_type.strip_suffix(&self.notes.to_string()).unwrap_or(&self.mime_type)
     }
 
+    /// The size that users see. For a Swift manifest, that is the size of the data that it refers to.
+    pub fn logical_size(&self) -> u64 {
+        // A version pointer of release 0.1 is empty, and has the notes of its target before this parameter.
+        if self.size == 0
+            && let Some((target, _)) = self.mime_type.split_once(";swift_version=")
+        {
+            return Notes::split(target).1.bytes.unwrap_or(0);
+        }
+        self.notes.bytes.unwrap_or(self.size)
+    }
+
     /// When the version expires, in seconds since 1970: at `delete_at`, unless a lock keeps it. Reads find it until the
     /// expiry worker has removed it, some seconds later.
     pub fn expires(&self) -> Option<u64> {
@@ -355,7 +366,7 @@ impl Object {
     }
 }
 
-/// The parameters of a listing.
+/// The parameters of a listing. Metadata nodes exchange them in postcard's encoding, so no field can be added.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListQuery {
     /// Names that start with this.

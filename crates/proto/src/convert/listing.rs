@@ -1,10 +1,10 @@
 //! Listings: their queries and their pages.
 
-use super::{missing, rules_from, rules_to, timeline_from, timeline_to};
+use super::{missing, rules_from, rules_to, timeline_from, timeline_to, unknown};
 use crate::v1::{self, listed_object::Item};
 use model::{
     AuthoredEntry, Authorship, ContainerEntry, Error, ListQuery, ListedName, Listing, ObjectEntry,
-    Version, VersionEdit, Writer,
+    ObjectFilter, ObjectOrder, Ranking, TagCondition, Version, VersionEdit, Writer,
 };
 
 convert!(ListQuery <=> v1::ListQuery {
@@ -12,6 +12,33 @@ convert!(ListQuery <=> v1::ListQuery {
     properties, tags, reverse,
     rules: (rules_from, rules_to),
 });
+
+convert!(ObjectFilter <=> v1::ObjectFilter {
+    names, path, ignore_case, larger_than, smaller_than, modified_after, modified_before, tags,
+});
+
+convert!(TagCondition <=> v1::TagCondition { key, value });
+
+convert!(Ranking <=> v1::Ranking { order: (order_from, order_to), count });
+
+fn order_from(number: i32) -> Result<ObjectOrder, Error> {
+    match v1::ObjectOrder::try_from(number) {
+        Ok(v1::ObjectOrder::Largest) => Ok(ObjectOrder::Largest),
+        Ok(v1::ObjectOrder::Smallest) => Ok(ObjectOrder::Smallest),
+        Ok(v1::ObjectOrder::Newest) => Ok(ObjectOrder::Newest),
+        Ok(v1::ObjectOrder::Oldest) => Ok(ObjectOrder::Oldest),
+        Ok(v1::ObjectOrder::Unspecified) | Err(_) => Err(unknown("order", number)),
+    }
+}
+
+fn order_to(order: ObjectOrder) -> i32 {
+    i32::from(match order {
+        ObjectOrder::Largest => v1::ObjectOrder::Largest,
+        ObjectOrder::Smallest => v1::ObjectOrder::Smallest,
+        ObjectOrder::Newest => v1::ObjectOrder::Newest,
+        ObjectOrder::Oldest => v1::ObjectOrder::Oldest,
+    })
+}
 
 impl TryFrom<v1::ListObjectsResponse> for Listing<ObjectEntry> {
     type Error = Error;

@@ -2,6 +2,7 @@
 
 use super::RecordKind;
 use crate::LogTime;
+use std::borrow::Cow;
 
 /// A key under construction. Numbers are big-endian, names escaped, so that keys sort as their
 /// parts do.
@@ -66,16 +67,30 @@ impl RecordKey {
 
     /// The first key after all keys with this prefix.
     pub(crate) fn successor(self) -> Vec<u8> {
-        let mut bytes = self.0;
-        // The first byte, the record kind, is never 0xFF, so the loop cannot empty the key.
-        while bytes.last() == Some(&0xFF) {
-            bytes.pop();
-        }
-        if let Some(last) = bytes.last_mut() {
-            *last += 1;
-        }
-        bytes
+        successor(self.0)
     }
+}
+
+/// The first key after all keys with a prefix.
+pub(crate) fn successor(mut prefix: Vec<u8>) -> Vec<u8> {
+    // The first byte, the record kind, is never 0xFF, so the loop cannot empty the key.
+    while prefix.last() == Some(&0xFF) {
+        prefix.pop();
+    }
+    if let Some(last) = prefix.last_mut() {
+        *last += 1;
+    }
+    prefix
+}
+
+/// The bytes that [`RecordKey::name`] adds to a key.
+pub(crate) fn name_length(name: &str) -> usize {
+    name_prefix_length(name) + END.len()
+}
+
+/// The bytes that [`RecordKey::name_prefix`] adds to a key.
+pub(crate) fn name_prefix_length(name: &str) -> usize {
+    name.len() + name.bytes().filter(|byte| *byte == 0).count()
 }
 
 /// Parses a key, starting after its kind byte.
@@ -98,6 +113,14 @@ impl<'a> KeyParser<'a> {
 
     pub(crate) fn log_time(&mut self) -> Option<LogTime> {
         self.u64().map(LogTime::from_micros)
+    }
+
+    /// Like [`Self::name`], but copies only a name that contains NUL.
+    pub(crate) fn borrowed_name(&mut self) -> Option<Cow<'a, str>> {
+        let (name, rest) = self.0.split_at(self.0.iter().position(|byte| *byte == 0)?);
+        let Some(rest) = rest.strip_prefix(&END) else { return self.name().map(Cow::Owned) };
+        self.0 = rest;
+        str::from_utf8(name).ok().map(Cow::Borrowed)
     }
 
     pub(crate) fn name(&mut self) -> Option<String> {

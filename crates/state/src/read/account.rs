@@ -21,7 +21,7 @@ use crate::{
 };
 use kvstore::Read;
 use model::{Account, AccountName, ContainerEntry, ListQuery, Listing, PartitionId, Quota, Usage};
-use std::ops::Bound;
+use std::{borrow::Cow, ops::Bound};
 
 /// An account with its properties.
 pub fn show_account(view: &dyn Read, name: &AccountName) -> Result<Account, Failure> {
@@ -115,8 +115,8 @@ impl ListSource for ContainerListSource {
         &self.base
     }
 
-    fn name(&self, key: &[u8]) -> Result<String, Fatal> {
-        listing::name(key)
+    fn name<'k>(&self, key: &'k [u8]) -> Result<Cow<'k, str>, Fatal> {
+        listing::name(key).map(Cow::Owned)
     }
 
     fn decide(

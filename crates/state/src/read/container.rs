@@ -1,6 +1,9 @@
 //! Containers and the objects in them.
 
 mod objects;
+mod search;
+
+pub use search::search_objects;
 
 use super::{MAX_PAGE_ENTRIES, revisions::RevisionReader};
 use crate::{

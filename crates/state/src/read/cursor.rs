@@ -2,7 +2,10 @@
 
 use crate::{
     Fatal,
-    kv::{self, Record, key::RecordKey},
+    kv::{
+        self, Record,
+        key::{self, RecordKey},
+    },
 };
 use kvstore::{Error, Pair, Pairs, Read};
 use std::ops::Bound;
@@ -65,25 +68,23 @@ impl<'a> KeyCursor<'a> {
         Ok(())
     }
 
-    /// Moves to the first pair at or after `key`, or, when descending, to the last pair before it. Never moves back.
-    pub(super) fn seek(&mut self, key: &[u8]) -> Result<(), Error> {
-        for _ in 0..STEPS_BEFORE_SEEK {
-            if self.has_reached(key) {
+    /// Moves past all pairs whose keys begin with the first `length` bytes of the current key.
+    pub(super) fn skip_prefix(&mut self, length: usize) -> Result<(), Error> {
+        let Some((mut prefix, _)) = self.here.take() else { return Ok(()) };
+        prefix.truncate(length);
+        self.advance()?;
+        for _ in 1..STEPS_BEFORE_SEEK {
+            if !self.here.as_ref().is_some_and(|(key, _)| key.starts_with(&prefix)) {
                 return Ok(());
             }
             self.advance()?;
         }
         self.pairs = if self.descending {
-            self.view.range(Bound::Included(&self.from), Bound::Excluded(key), true)
+            self.view.range(Bound::Included(&self.from), Bound::Excluded(&prefix), true)
         } else {
-            self.view.range(Bound::Included(key), Bound::Excluded(&self.end), false)
+            let after = key::successor(prefix);
+            self.view.range(Bound::Included(&after), Bound::Excluded(&self.end), false)
         };
         self.advance()
-    }
-
-    /// Whether a seek to `target` is done, which it also is at the end of the range.
-    fn has_reached(&self, target: &[u8]) -> bool {
-        let Some((key, _)) = &self.here else { return true };
-        if self.descending { key.as_slice() < target } else { key.as_slice() >= target }
     }
 }

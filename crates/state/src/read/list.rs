@@ -4,10 +4,13 @@ use super::{
     MAX_PAGE_ENTRIES,
     cursor::{KeyCursor, key_after},
 };
-use crate::{Failure, Fatal, kv::key::RecordKey};
+use crate::{
+    Failure, Fatal,
+    kv::key::{self, RecordKey},
+};
 use kvstore::{Pair, Read};
 use model::{Error, ListQuery, ListedName, Listing, Version, cost::MAX_PAGE_ENTRY_BYTES};
-use std::ops::Range;
+use std::{borrow::Cow, ops::Range};
 
 /// Maximum number of pairs that a page reads. It then ends early, and is empty if all of them were deleted names.
 const MAX_PAGE_STEPS: usize = if cfg!(test) { 500 } else { 100_000 };
@@ -23,7 +26,7 @@ pub(super) trait ListSource {
     fn base(&self) -> &RecordKey;
 
     /// The name in a key.
-    fn name(&self, key: &[u8]) -> Result<String, Fatal>;
+    fn name<'k>(&self, key: &'k [u8]) -> Result<Cow<'k, str>, Fatal>;
 
     /// The key of the previous page's last record, if that page ended within the marker's name.
     fn marker_key(&self, name: RecordKey, query: &ListQuery) -> Option<RecordKey> {
@@ -68,121 +71,169 @@ pub(super) enum RemainingRecords {
     Skip,
 }
 
+/// Receives the rows of a listing, and decides where their page ends. `steps` is the number of pairs read so far.
+pub(super) trait PageItems<E> {
+    /// Whether to pass a name or a common prefix without decoding its records.
+    fn excludes(&mut self, _name: &str, _steps: usize) -> bool {
+        false
+    }
+
+    /// Receives the next row, with its approximate size in a response. The page cannot end before its first row.
+    fn offer(&mut self, item: ListedName<E>, bytes: usize, steps: usize) -> PageEnd;
+}
+
+/// Whether a page ends at a row.
+pub(super) enum PageEnd {
+    NotYet,
+    BeforeItem,
+    AfterItem,
+}
+
+/// The name and the version after which a listing continues.
+type Marker = (String, Option<Version>);
+
 /// A page of the records that match a query.
 pub(super) fn page<R: ListSource>(
     view: &dyn Read,
     query: &ListQuery,
     source: R,
 ) -> Result<Listing<R::Entry>, Failure> {
+    let mut page = FirstItems { query, items: Vec::new(), bytes: 0 };
+    let next = walk(view, query, source, &mut page)?;
+    Ok(Listing { items: page.items, next })
+}
+
+/// Whether a page with `other_items` has room for another, which brings it to `bytes`. The first item always fits, or a
+/// listing could never get past a large one.
+pub(super) fn has_room(query: &ListQuery, other_items: usize, bytes: usize) -> bool {
+    let max_items = query.limit.min(MAX_PAGE_ENTRIES) as usize;
+    other_items == 0 || (other_items < max_items && bytes <= MAX_PAGE_ENTRY_BYTES)
+}
+
+/// As many rows as fit into a page.
+struct FirstItems<'a, E> {
+    query: &'a ListQuery,
+    items: Vec<ListedName<E>>,
+    bytes: usize,
+}
+
+impl<E> PageItems<E> for FirstItems<'_, E> {
+    fn offer(&mut self, item: ListedName<E>, bytes: usize, _steps: usize) -> PageEnd {
+        if !has_room(self.query, self.items.len(), self.bytes + bytes) {
+            return PageEnd::BeforeItem;
+        }
+        self.items.push(item);
+        self.bytes += bytes;
+        PageEnd::NotYet
+    }
+}
+
+/// Offers the rows of a query to `items` until their page ends. Returns the next page's marker, if there is one.
+pub(super) fn walk<R: ListSource>(
+    view: &dyn Read,
+    query: &ListQuery,
+    source: R,
+    items: &mut dyn PageItems<R::Entry>,
+) -> Result<Option<Marker>, Failure> {
     if query.limit == 0 {
         return Err(Error::invalid("the limit of a listing must be at least 1").into());
     }
-    let listing = Listing { items: Vec::new(), next: None };
     let keys = remaining_keys(&source, query);
     if keys.is_empty() {
-        return Ok(listing);
+        return Ok(None);
     }
     let mut cursor = KeyCursor::new(view, keys.start, keys.end, query.reverse)?;
-    let mut builder = PageBuilder { query, source, listing, last_item: None, bytes: 0 };
+    let mut walk = Walk { query, source, items, last_item: None };
     while let Some(pair) = cursor.current() {
-        let newest = if query.reverse { builder.source.read_ahead(&pair.0)? } else { None };
-        let (key, value) = newest.as_ref().unwrap_or(pair);
-        match builder.visit(key, value, cursor.steps)? {
+        match walk.visit(pair, cursor.steps)? {
             NextStep::Advance => cursor.advance()?,
-            NextStep::Seek(target) => cursor.seek(&target)?,
-            NextStep::EndPage => break,
+            NextStep::SkipPrefix { length } => cursor.skip_prefix(length)?,
+            NextStep::EndPage(next) => return Ok(next),
         }
     }
-    Ok(builder.listing)
+    Ok(None)
 }
 
 /// How a listing continues after a record.
 enum NextStep {
     Advance,
-    Seek(Vec<u8>),
-    EndPage,
+    /// Skips the keys that share their first bytes with the record's key.
+    SkipPrefix {
+        length: usize,
+    },
+    EndPage(Option<Marker>),
 }
 
-struct PageBuilder<'a, R: ListSource> {
+struct Walk<'a, R: ListSource> {
     query: &'a ListQuery,
     source: R,
-    listing: Listing<R::Entry>,
-    /// The name and version of the last item: the next page's marker if no further item fits.
-    last_item: Option<(String, Option<Version>)>,
-    /// The approximate size of the items.
-    bytes: usize,
+    items: &'a mut dyn PageItems<R::Entry>,
+    /// The last row that was offered: the next page's marker if no further row fits.
+    last_item: Option<Marker>,
 }
 
-impl<R: ListSource> PageBuilder<'_, R> {
-    /// Lists a record, its common prefix, or nothing. `steps` is the number of pairs that the page has read.
-    fn visit(&mut self, key: &[u8], value: &[u8], steps: usize) -> Result<NextStep, Fatal> {
-        let name = self.source.name(key)?;
-        let prefix = common_prefix(self.query, &name);
-        // The prefix ended the previous page or, in reverse, is where the listing must end.
-        if let Some(prefix) = prefix
-            && (prefix == self.query.marker || prefix == self.query.end_marker)
-        {
-            return Ok(self.step_after_prefix(prefix));
+impl<R: ListSource> Walk<'_, R> {
+    /// Offers a record, its common prefix, or nothing. `steps` is the number of pairs that the page has read.
+    fn visit(&mut self, pair: &Pair, steps: usize) -> Result<NextStep, Fatal> {
+        let name = self.source.name(&pair.0)?;
+        let name = name.as_ref();
+        let prefix = common_prefix(self.query, name);
+        if let Some(prefix) = prefix {
+            // The prefix ended the previous page or, in reverse, is where the listing must end.
+            let is_marker = prefix == self.query.marker || prefix == self.query.end_marker;
+            if is_marker || self.items.excludes(prefix, steps) {
+                return Ok(self.step_after_prefix(prefix));
+            }
+        } else if self.items.excludes(name, steps) {
+            return Ok(self.step_after_record(name, RemainingRecords::Skip));
         }
 
+        let newest = if self.query.reverse { self.source.read_ahead(&pair.0)? } else { None };
+        let (key, value) = newest.as_ref().unwrap_or(pair);
         let decision = self.source.decide(key, value, prefix.is_some())?;
         let Some(entry) = decision.entry else {
             // As a marker, the name of a folder would make the next page skip that folder.
-            let is_folder = prefix == Some(name.as_str());
+            let is_folder = prefix == Some(name);
             if steps > MAX_PAGE_STEPS && !is_folder {
-                self.listing.next = match decision.rest {
-                    RemainingRecords::Visit => Some((name, decision.version)),
-                    RemainingRecords::Skip => Some((name, None)),
+                let version = match decision.rest {
+                    RemainingRecords::Visit => decision.version,
+                    RemainingRecords::Skip => None,
                 };
-                return Ok(NextStep::EndPage);
+                return Ok(NextStep::EndPage(Some((name.to_owned(), version))));
             }
             // Other names under the same prefix may be listed, so the prefix is not skipped.
-            return Ok(self.step_after_record(&name, decision.rest));
+            return Ok(self.step_after_record(name, decision.rest));
         };
-        if !self.has_room_for(decision.bytes) {
-            self.listing.next = self.last_item.take();
-            return Ok(NextStep::EndPage);
-        }
 
-        self.bytes += decision.bytes;
-        if let Some(prefix) = prefix {
-            self.listing.items.push(ListedName::Prefix(prefix.to_owned()));
-            self.last_item = Some((prefix.to_owned(), None));
-            Ok(self.step_after_prefix(prefix))
-        } else {
-            self.listing.items.push(ListedName::Entry(entry));
-            self.last_item = Some((name.clone(), decision.version));
-            Ok(self.step_after_record(&name, decision.rest))
+        let (item, marker) = match prefix {
+            Some(prefix) => (ListedName::Prefix(prefix.to_owned()), (prefix.to_owned(), None)),
+            None => (ListedName::Entry(entry), (name.to_owned(), decision.version)),
+        };
+        match self.items.offer(item, decision.bytes, steps) {
+            PageEnd::BeforeItem => return Ok(NextStep::EndPage(self.last_item.take())),
+            PageEnd::AfterItem => return Ok(NextStep::EndPage(Some(marker))),
+            PageEnd::NotYet => self.last_item = Some(marker),
         }
-    }
-
-    /// The first item always fits, or a listing could never get past a large one.
-    fn has_room_for(&self, item_bytes: usize) -> bool {
-        if self.listing.items.is_empty() {
-            return true;
-        }
-        let max_items = self.query.limit.min(MAX_PAGE_ENTRIES) as usize;
-        self.listing.items.len() < max_items && self.bytes + item_bytes <= MAX_PAGE_ENTRY_BYTES
+        Ok(match prefix {
+            Some(prefix) => self.step_after_prefix(prefix),
+            None => self.step_after_record(name, decision.rest),
+        })
     }
 
     fn step_after_record(&self, name: &str, rest: RemainingRecords) -> NextStep {
         match rest {
             RemainingRecords::Visit => NextStep::Advance,
-            RemainingRecords::Skip => self.seek_past(self.source.base().clone().name(name)),
+            RemainingRecords::Skip => self.skip(key::name_length(name)),
         }
     }
 
     fn step_after_prefix(&self, prefix: &str) -> NextStep {
-        self.seek_past(self.source.base().clone().name_prefix(prefix))
+        self.skip(key::name_prefix_length(prefix))
     }
 
-    /// The step that skips all keys with a prefix, in the direction of the listing.
-    fn seek_past(&self, key_prefix: RecordKey) -> NextStep {
-        if self.query.reverse {
-            NextStep::Seek(key_prefix.into_bytes())
-        } else {
-            NextStep::Seek(key_prefix.successor())
-        }
+    /// The step that skips the keys that share `name_bytes` bytes after the base with the current key.
+    fn skip(&self, name_bytes: usize) -> NextStep {
+        NextStep::SkipPrefix { length: self.source.base().as_bytes().len() + name_bytes }
     }
 }
 

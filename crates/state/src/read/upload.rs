@@ -21,6 +21,7 @@ use model::{
     ContainerId, ListQuery, ListedName, Object, ObjectName, Part, PartsPage, Protection, Upload,
     UploadId, UploadsPage, UploadsQuery, Version,
 };
+use std::borrow::Cow;
 
 /// An upload with up to `limit` of its parts after the number `after`. *Not found* unless the upload is open, or was
 /// completed into a version that still exists. The sizes of the parts are those of their plaintext.
@@ -144,9 +145,9 @@ impl ListSource for UploadListSource<'_> {
         &self.base
     }
 
-    fn name(&self, key: &[u8]) -> Result<String, Fatal> {
+    fn name<'k>(&self, key: &'k [u8]) -> Result<Cow<'k, str>, Fatal> {
         let (name, _) = upload::parse(key)?;
-        Ok(name.to_string())
+        Ok(name.to_string().into())
     }
 
     fn marker_key(&self, name: RecordKey, _: &ListQuery) -> Option<RecordKey> {

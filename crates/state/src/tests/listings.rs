@@ -1,5 +1,7 @@
 //! Listings, read page by page and compared with a naive model.
 
+mod searches;
+
 use super::harness::{TestPartition, container_id, create_container, delete};
 use crate::{Command, ContainerCounters, ContainerState, read};
 use model::{

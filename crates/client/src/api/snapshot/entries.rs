@@ -73,7 +73,13 @@ impl VersionCursor {
         let query = Some(query.into());
         let response = match self.job {
             None => {
-                let request = v1::ListObjectsRequest { account, container, query, writers: true };
+                let request = v1::ListObjectsRequest {
+                    account,
+                    container,
+                    query,
+                    writers: true,
+                    ..Default::default()
+                };
                 call!(metadata, route, Read, MetadataClient::list_objects, request).await?
             }
             Some(job) => {

@@ -15,6 +15,7 @@ pub(crate) mod bulk;
 mod events;
 pub(crate) mod jobs;
 mod key_creation;
+mod listing;
 pub(crate) mod purge;
 pub(crate) mod replicas;
 pub(crate) mod replication;
@@ -31,8 +32,8 @@ use super::{
 };
 use crate::consensus::partition::{Partition, RequestError};
 use model::{
-    AccountName, Container, ContainerId, ContainerName, ListQuery, PolicyName, RequestId, Right,
-    UserName, Versioning,
+    AccountName, Container, ContainerId, ContainerName, PolicyName, RequestId, Right, UserName,
+    Versioning,
 };
 use proto::{
     convert::{properties_from, rules_from, versioning_from},
@@ -40,9 +41,6 @@ use proto::{
 };
 use s3::{archive, settings::mirror::NEW_REPLICA};
 use state::{Command, CommandResponse, CreateContainer, Date, LockContainer, UpdateContainer};
-
-/// Maximum entries of a listing that says who wrote them. That costs up to 4 KiB for each entry.
-const MAX_ENTRIES_WITH_WRITERS: u32 = 1000;
 
 /// Maximum commands that [`Services::propose_steps`] proposes per call. A `SyncObject` always completes within that
 /// many, because each of its steps but the last removes at least one version.
@@ -353,39 +351,5 @@ impl Services {
         }
         self.node.deliver_outbox(partition.id()).await;
         Ok(v1::Empty {})
-    }
-
-    pub(crate) async fn list_objects(
-        &self,
-        message: v1::ListObjectsRequest,
-    ) -> Result<v1::ListObjectsResponse, RequestError> {
-        let (_, _, id) = parse_container(&message.account, &message.container)?;
-        let mut query = ListQuery::try_from(message.query.unwrap_or_default())?;
-        if message.writers {
-            query.limit = query.limit.min(MAX_ENTRIES_WITH_WRITERS);
-        }
-        let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
-        self.check_not_replaced(&*view, &id)?;
-        let mut response: v1::ListObjectsResponse = if message.writers {
-            state::read::list_objects_with_writers(&*view, &id, &query)?.into()
-        } else {
-            state::read::list_objects(&*view, &id, &query)?.into()
-        };
-        self.hide_listed_checksums(&*view, &id, &mut response)?;
-        // A bucket policy may confine the caller to current versions, to one folder or to a prefix. So only a listing
-        // of all versions in all folders shows the irreversible changes, and it names no object outside its prefix.
-        if message.writers && query.versions && query.delimiter.is_empty() {
-            for change in state::read::irreversible_changes(&*view, &id)? {
-                let object = change.object.as_ref().map(|name| name.as_str().to_owned());
-                response.irreversible_changes.push(v1::IrreversibleChange {
-                    writer: change.writer.encoded().to_owned(),
-                    action: change.action().to_owned(),
-                    date: change.date.as_micros(),
-                    object: object.filter(|name| name.starts_with(&query.prefix)),
-                    is_deletion: change.is_deletion(),
-                });
-            }
-        }
-        Ok(response)
     }
 }

@@ -64,6 +64,23 @@ fn containers_round_trip() {
 }
 
 #[test]
+fn filters_and_rankings_round_trip() {
+    round_trip::<model::ObjectFilter, _>(v1::ObjectFilter {
+        names: vec!["*.jpg".into()],
+        path: Some("2025/*".into()),
+        ignore_case: true,
+        larger_than: Some(1),
+        smaller_than: Some(2),
+        modified_after: Some(3),
+        modified_before: Some(4),
+        tags: vec![v1::TagCondition { key: "k".into(), value: Some("v".into()) }],
+    });
+    for order in 1..=4 {
+        round_trip::<model::Ranking, _>(v1::Ranking { order, count: 5 });
+    }
+}
+
+#[test]
 fn listings_of_containers_round_trip() {
     round_trip::<ListQuery, _>(v1::ListQuery {
         prefix: "prefix".into(),

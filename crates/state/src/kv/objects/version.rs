@@ -15,7 +15,7 @@ use model::{
     UploadId, Version,
 };
 use serde::{Deserialize, Serialize};
-use std::{cmp::Reverse, ops::Bound};
+use std::{borrow::Cow, cmp::Reverse, ops::Bound};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct VersionRecord {
@@ -446,10 +446,15 @@ pub(crate) fn container(key: &[u8]) -> Result<ContainerId, Fatal> {
 
 /// Parses the object's name from a key.
 pub(crate) fn name(key: &[u8]) -> Result<String, Fatal> {
+    borrowed_name(key).map(Cow::into_owned)
+}
+
+/// Like [`name`], usually without a copy.
+pub(crate) fn borrowed_name(key: &[u8]) -> Result<Cow<'_, str>, Fatal> {
     let mut parts = KeyParser::of(key);
     parts
         .fixed::<{ ContainerId::LEN }>()
-        .and_then(|_| parts.name())
+        .and_then(|_| parts.borrowed_name())
         .ok_or_else(|| malformed_key(key))
 }
 

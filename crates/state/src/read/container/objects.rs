@@ -18,7 +18,7 @@ use crate::{
 };
 use kvstore::Pair;
 use model::{ListQuery, Listing, ObjectEntry, ObjectName, Version};
-use std::ops::Bound;
+use std::{borrow::Cow, ops::Bound};
 
 /// The estimated size of an entry's fields of fixed length, in a response.
 const FIXED_ENTRY_BYTES: usize = 128;
@@ -37,6 +37,15 @@ pub(super) fn page_of<E>(
     query: &ListQuery,
     to_item: fn(ObjectEntry, VersionRecord) -> E,
 ) -> Result<Listing<E>, Failure> {
+    list::page(reader.view, query, source(reader, query, to_item)?)
+}
+
+/// The records that a listing of the reader's container visits.
+pub(super) fn source<'a, E>(
+    reader: RevisionReader<'a>,
+    query: &'a ListQuery,
+    to_item: fn(ObjectEntry, VersionRecord) -> E,
+) -> Result<impl ListSource<Entry = E>, Fatal> {
     let view = reader.view;
     let container = reader.id;
     let mut source =
@@ -50,7 +59,7 @@ pub(super) fn page_of<E>(
         let key_prefix = version::versions(container, &query.marker);
         source.object = Some(source.object_state(key_prefix.as_bytes(), version, &record));
     }
-    list::page(view, query, source)
+    Ok(source)
 }
 
 struct ObjectListSource<'a, E> {
@@ -136,8 +145,8 @@ impl<E> ListSource for ObjectListSource<'_, E> {
         &self.base
     }
 
-    fn name(&self, key: &[u8]) -> Result<String, Fatal> {
-        version::name(key)
+    fn name<'k>(&self, key: &'k [u8]) -> Result<Cow<'k, str>, Fatal> {
+        version::borrowed_name(key)
     }
 
     fn read_ahead(&mut self, key: &[u8]) -> Result<Option<Pair>, Fatal> {
@@ -168,7 +177,8 @@ impl<E> ListSource for ObjectListSource<'_, E> {
     ) -> Result<ListDecision<E>, Fatal> {
         let (key_prefix, version) = version::split(key)?;
         let record: VersionRecord = kv::decode(key, value)?;
-        let name: ObjectName = version::name(key)?.parse().map_err(|_| kv::malformed_key(key))?;
+        let name: ObjectName =
+            version::borrowed_name(key)?.parse().map_err(|_| kv::malformed_key(key))?;
         let object = match self.object.take() {
             Some(object) if object.key_prefix == key_prefix => object,
             // The first record of another object is its newest revision.
