@@ -14,6 +14,6 @@ mod reader;
 
 pub use blocks::{BlockBuffer, Fragment};
 pub use decode::StripeDecoder;
-pub use loss::ChunkLoss;
+pub use loss::{ChunkLoss, ConnectionFault};
 pub use plan::{ExclusionReason, PlanCommand, PlanEvent, PositionMask, ReadPlan, has};
 pub use reader::{ChunkSources, ChunkStream, StripeData, StripeReader};

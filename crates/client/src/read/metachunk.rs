@@ -295,7 +295,7 @@ impl ChunkSources<BlockStream> for MetachunkReader<'_> {
             if !volume.up || !loss.is_transient() {
                 return None;
             }
-            self.context.servers.advice_if_unreachable(&volume.address, &loss.to_string())
+            self.context.servers.advice_if_unreachable(&volume.address, loss.connection_fault())
         });
         let message = format!(
             "stripe {} of metachunk {} cannot be read: fewer than {} intact fragments remain; {}",

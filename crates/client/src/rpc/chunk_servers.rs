@@ -13,8 +13,8 @@ use model::{
     TraceId, VolumeId,
 };
 use serde::{Deserialize, Serialize};
-use std::{ops::Range, sync::Arc, time::Duration};
-use stripe::read::ChunkLoss;
+use std::{error::Error as _, io, iter, ops::Range, sync::Arc, time::Duration};
+use stripe::read::{ChunkLoss, ConnectionFault};
 use stripe::{MAX_FOOTER_BYTES, StoredFooter};
 use tokio::time::timeout;
 use transport::{
@@ -163,12 +163,7 @@ pub(crate) enum ChunkCopyError {
     /// The volume has no such chunk.
     Missing,
     /// The server rejected the request, or did not respond.
-    Failed {
-        /// A human-readable reason.
-        reason: String,
-        /// Whether the volume is full.
-        full: bool,
-    },
+    Failed(ChunkPutError),
 }
 
 /// Why a chunk was not stored.
@@ -178,11 +173,22 @@ pub(crate) struct ChunkPutError {
     pub(crate) reason: String,
     /// Whether the volume is full.
     pub(crate) full: bool,
+    /// Set if the request got no response.
+    pub(crate) fault: Option<ConnectionFault>,
 }
 
 impl ChunkPutError {
     pub(crate) fn new(reason: impl Into<String>) -> Self {
-        Self { reason: reason.into(), full: false }
+        Self { reason: reason.into(), full: false, fault: None }
+    }
+
+    fn no_response(error: &PoolError) -> Self {
+        Self { fault: Some(connection_fault(error)), ..Self::new(error_chain(error)) }
+    }
+
+    async fn refused(response: Response<impl http_body::Body<Data = Bytes> + Unpin>) -> Self {
+        let full = response.status() == StatusCode::INSUFFICIENT_STORAGE;
+        Self { full, ..Self::new(error_message(response).await) }
     }
 }
 
@@ -216,6 +222,18 @@ fn error_chain(error: &dyn std::error::Error) -> String {
         cause = error.source();
     }
     text
+}
+
+fn connection_fault(error: &PoolError) -> ConnectionFault {
+    /// The same number on every Unix. `io::ErrorKind` has no name for it.
+    const EMFILE: i32 = 24;
+    let causes = iter::successors(error.source(), |&cause| cause.source());
+    let code = causes.filter_map(|it| it.downcast_ref::<io::Error>()?.raw_os_error()).last();
+    if code == Some(EMFILE) { ConnectionFault::TooManyOpenFiles } else { ConnectionFault::Remote }
+}
+
+fn unanswered_read(error: PoolError) -> ChunkLoss {
+    ChunkLoss::NoResponse(connection_fault(&error), error_chain(&error))
 }
 
 /// The JSON body of a chunk server's error response. Its error kind is not needed here.
@@ -330,17 +348,14 @@ impl ChunkClient {
                 return Err(ChunkPutError::new("its chunk server stopped responding"));
             }
         };
-        let response = sent.map_err(|error| ChunkPutError::new(error_chain(&error)))?;
+        let response = sent.map_err(|error| ChunkPutError::no_response(&error))?;
         match response.status() {
             StatusCode::CREATED => {
                 self.health.record_stored(volume.id);
                 self.links.record_stored(&volume.address);
                 Ok(())
             }
-            status => {
-                let full = status == StatusCode::INSUFFICIENT_STORAGE;
-                Err(ChunkPutError { full, reason: error_message(response).await })
-            }
+            _ => Err(ChunkPutError::refused(response).await),
         }
     }
 
@@ -378,7 +393,7 @@ impl ChunkClient {
             return Ok(futures::future::select_ok(attempts).await?.0);
         }
         let sent = self.pool.fetch(&volume.address, request).await;
-        let response = sent.map_err(|error| ChunkLoss::Unreachable(error_chain(&error)))?;
+        let response = sent.map_err(unanswered_read)?;
         match response.status() {
             StatusCode::PARTIAL_CONTENT => Ok(response.into_body()),
             StatusCode::OK if range.start == 0 => Ok(response.into_body()),
@@ -403,7 +418,7 @@ impl ChunkClient {
             *request.uri_mut() =
                 path.parse().map_err(|error: http::uri::InvalidUri| failed(&error))?;
         }
-        let response = self.pool.fetch(server, request).await.map_err(|error| failed(&error))?;
+        let response = self.pool.fetch(server, request).await.map_err(unanswered_read)?;
         match response.status() {
             StatusCode::PARTIAL_CONTENT => Ok(response.into_body()),
             status => Err(ChunkLoss::Unreachable(format!("{server} returned {status}"))),
@@ -411,7 +426,7 @@ impl ChunkClient {
     }
 
     /// Fetches a small range of a chunk without verifying it, as a [short read](SHORT_READ) if `is_short`.
-    /// Every failure is reported as `Unreachable`.
+    /// Every failure counts as transient.
     pub(crate) async fn fetch(
         &self,
         volume: &VolumeRef,
@@ -427,8 +442,7 @@ impl ChunkClient {
         if is_short {
             request.headers_mut().insert(SHORT_READ, HeaderValue::from_static("1"));
         }
-        let response =
-            self.pool.fetch(&volume.address, request).await.map_err(|error| failed(&error))?;
+        let response = self.pool.fetch(&volume.address, request).await.map_err(unanswered_read)?;
         if response.status() != StatusCode::PARTIAL_CONTENT {
             return Err(ChunkLoss::Unreachable(response.status().to_string()));
         }
@@ -509,24 +523,22 @@ impl ChunkClient {
         to: &ChunkName,
         capabilities: &CapabilitySet,
     ) -> Result<(), ChunkCopyError> {
-        let failed = |reason| ChunkCopyError::Failed { reason, full: false };
+        let failed = |reason: String| ChunkCopyError::Failed(ChunkPutError::new(reason));
         let copy = Method::from_bytes(b"COPY").map_err(|error| failed(error.to_string()))?;
         let mut request = request(copy, volume, from).header("destination", to.to_string());
         if let Some(capability) = capabilities.header(&to.blob, volume.id) {
             request = request.header(DESTINATION_CAPABILITY, capability);
         }
         let request = request.body(transport::full_body(Bytes::new()));
-        let response = timeout(COPY_TIMEOUT, self.send(volume, request))
+        let request = request.map_err(|error| failed(error.to_string()))?;
+        let response = timeout(COPY_TIMEOUT, self.pool.send(&volume.address, request))
             .await
             .map_err(|_| failed(format!("no response within {COPY_TIMEOUT:?}")))?
-            .map_err(failed)?;
+            .map_err(|error| ChunkCopyError::Failed(ChunkPutError::no_response(&error)))?;
         match response.status() {
             StatusCode::CREATED => Ok(()),
             StatusCode::NOT_FOUND | StatusCode::GONE => Err(ChunkCopyError::Missing),
-            status => {
-                let full = status == StatusCode::INSUFFICIENT_STORAGE;
-                Err(ChunkCopyError::Failed { reason: error_message(response).await, full })
-            }
+            _ => Err(ChunkCopyError::Failed(ChunkPutError::refused(response).await)),
         }
     }
 

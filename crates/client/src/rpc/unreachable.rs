@@ -1,12 +1,7 @@
 //! What an application does and advises when it reaches a metadata node, but cannot use the chunk servers.
 
 use crate::{Error, error::network_advice, rpc::chunk_servers::ChunkClient};
-
-/// Begins the message of [`transport::PoolError`].
-const NO_RESPONSE: &str = "no response from ";
-
-/// Ends the message of `EMFILE`.
-const TOO_MANY_OPEN_FILES: &str = "(os error 24)";
+use stripe::read::ConnectionFault;
 
 const OPEN_FILES_ADVICE: &str = "; this process has too many open files, and each transfer needs one for \
      every chunk: run fewer transfers at a time, or raise `ulimit -n`";
@@ -19,14 +14,18 @@ impl ChunkClient {
 
     /// The advice for a transfer that failed at a server which the cluster considers up, if this process or the network
     /// may be at fault.
-    pub(crate) fn advice_if_unreachable(&self, address: &str, reason: &str) -> Option<String> {
+    pub(crate) fn advice_if_unreachable(
+        &self,
+        address: &str,
+        fault: Option<ConnectionFault>,
+    ) -> Option<String> {
         if self.is_daemon() {
             return None;
         }
-        if reason.contains(TOO_MANY_OPEN_FILES) {
+        if fault == Some(ConnectionFault::TooManyOpenFiles) {
             return Some(OPEN_FILES_ADVICE.to_owned());
         }
-        let is_silent = reason.contains(NO_RESPONSE) || self.links.seems_unreachable(address);
+        let is_silent = fault.is_some() || self.links.seems_unreachable(address);
         is_silent.then(|| network_advice(address))
     }
 
@@ -35,7 +34,7 @@ impl ChunkClient {
         if let Error::BelowQuorum { failures, .. } = &mut error {
             let mut first_advice = None;
             for failure in failures.iter_mut() {
-                let advice = self.advice_if_unreachable(&failure.address, &failure.reason);
+                let advice = self.advice_if_unreachable(&failure.address, failure.fault);
                 failure.unreachable = advice.is_some();
                 first_advice = first_advice.or(advice);
             }

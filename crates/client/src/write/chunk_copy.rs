@@ -5,7 +5,7 @@ use crate::{
     error::VolumeFailure,
     rpc::{
         capabilities::CapabilitySet,
-        chunk_servers::{ChunkClient, ChunkCopyError, VolumeRef},
+        chunk_servers::{ChunkClient, ChunkCopyError, ChunkPutError, VolumeRef},
         context::ClientContext,
     },
     write::orphans::OrphanGuard,
@@ -112,7 +112,7 @@ impl<'a> ExtentCopy<'a> {
             .buffer_unordered(MAX_CONCURRENT_COPIES);
         while let Some((task, result)) = copies.next().await {
             let ChunkCopyTask { extent, metachunk: number, position, ref volume, .. } = task;
-            let (reason, full) = match result {
+            let ChunkPutError { reason, full, fault } = match result {
                 Ok(()) => {
                     let metachunk = &mut self.extents[extent].metachunks[number];
                     metachunk.volumes[position] = Some(volume.id);
@@ -120,9 +120,9 @@ impl<'a> ExtentCopy<'a> {
                 }
                 Err(ChunkCopyError::Missing) => {
                     self.found_missing_chunk = true;
-                    ("the chunk is missing".to_owned(), false)
+                    ChunkPutError::new("the chunk is missing")
                 }
-                Err(ChunkCopyError::Failed { reason, full }) => (reason, full),
+                Err(ChunkCopyError::Failed(cause)) => cause,
             };
             let address = volume.address.clone();
             self.failures.push(VolumeFailure {
@@ -131,6 +131,7 @@ impl<'a> ExtentCopy<'a> {
                 reason,
                 full,
                 unreachable: false,
+                fault,
             });
             self.failed_tasks.push(task);
         }

@@ -12,7 +12,10 @@ pub enum ChunkLoss {
     /// The read timed out.
     #[error("slow")]
     Slow,
-    /// The server did not respond, or rejected the request.
+    /// The request got no response.
+    #[error("unreachable: {1}")]
+    NoResponse(ConnectionFault, String),
+    /// The server cannot serve the chunk now, for another reason.
     #[error("unreachable: {0}")]
     Unreachable(String),
     /// The response broke off: either the connection or the server's disk failed.
@@ -20,9 +23,26 @@ pub enum ChunkLoss {
     Interrupted(String),
 }
 
+/// Why a request got no response.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ConnectionFault {
+    /// The server or the network failed.
+    Remote,
+    /// This process may open no further socket.
+    TooManyOpenFiles,
+}
+
 impl ChunkLoss {
+    /// The fault of the connection, if the request got no response.
+    pub fn connection_fault(&self) -> Option<ConnectionFault> {
+        match self {
+            Self::NoResponse(fault, _) => Some(*fault),
+            _ => None,
+        }
+    }
+
     /// Whether the chunk may be intact, so that a retry can succeed.
     pub fn is_transient(&self) -> bool {
-        matches!(self, Self::Slow | Self::Unreachable(_) | Self::Interrupted(_))
+        !matches!(self, Self::Missing | Self::Corrupt(_))
     }
 }

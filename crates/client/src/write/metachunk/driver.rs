@@ -298,7 +298,7 @@ impl WritePlanDriver {
     }
 
     fn record_failure(&mut self, position: usize, cause: ChunkPutError) {
-        let ChunkPutError { reason, full } = cause;
+        let ChunkPutError { reason, full, fault } = cause;
         let Some(Some((volume, ..))) = self.attempts.get(position) else { return };
         let address = self.volumes.get(volume).map_or("", |v| &v.address).to_owned();
         tracing::debug!(%volume, address, reason, metachunk = self.number, "cannot write a chunk");
@@ -309,6 +309,7 @@ impl WritePlanDriver {
             reason,
             full,
             unreachable: false,
+            fault,
         });
     }
 
