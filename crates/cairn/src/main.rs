@@ -35,22 +35,27 @@ fn main() -> ExitCode {
         Err(error) => return handle_parse_error(&error).into(),
     };
     let words = minio.as_ref().map_or(words, MinioArgs::server_command);
-    let words = match UrlLine::of(&words) {
-        None => words,
+    let rewritten = match UrlLine::of(&words) {
+        None => None,
         Some(line) => {
             let output = Output { json: line.has_option("json") };
             match block_on(rewrite_urls(line, output)) {
-                Ok(rewritten) => rewritten.unwrap_or(words),
+                Ok(rewritten) => rewritten,
                 Err(error) => return report(error, output),
             }
         }
     };
-    let (cli, variables, notes) = match parse(&words) {
+    let (cli, variables, notes) = match parse(rewritten.as_ref().unwrap_or(&words)) {
         Ok(parsed) => parsed,
         Err(error) => return handle_parse_error(&error).into(),
     };
     let output = Output { json: cli.global.json };
     notes.iter().for_each(|note| output.note(note));
+    if rewritten.is_none()
+        && let Err(error) = arguments::refuse_two_files(&cli.command)
+    {
+        return report(error, output);
+    }
     let is_daemon = matches!(
         cli.command,
         Command::Server(_) | Command::Meta(_) | Command::Chunk(_) | Command::Gateway(_)

@@ -311,8 +311,10 @@ fn files_that_cannot_be_uploaded_are_reported() {
     rustix::fs::mknodat(rustix::fs::CWD, tree.join("pipe"), pipe, mode, 0).unwrap();
 
     let output = store.cli(&["object", "put", "--create-bucket", "-r", "c", tree_path]);
-    output.assert_error_with_notes(1, &["3 of 9 files not stored", "UTF-8", "1254", "1024"]);
-    assert!(output.stderr.contains("pipe: neither"), "{}", output.stderr);
+    output.assert_error_with_notes(1, &["3 of 9 files not stored"]);
+    for reason in ["pipe: neither", "UTF-8", "1254", "1024"] {
+        assert!(output.stderr.contains(reason), "{}", output.stderr);
+    }
     let text = String::from_utf8(output.stdout).unwrap();
     assert!(text.contains("stored 6 files") && text.contains("1 skipped; 2 failed"), "{text}");
 
@@ -323,7 +325,7 @@ fn files_that_cannot_be_uploaded_are_reported() {
     assert_eq!((&summary["skipped"], &summary["failed"]), (&2.into(), &3.into()));
     let error: Value = serde_json::from_str(output.stderr.trim()).unwrap();
     assert_eq!(error["error"]["kind"], "failure");
-    assert!(error["error"]["message"].as_str().unwrap().contains("broken"), "{error}");
+    assert!(lines.iter().any(|line| line["source"].as_str().unwrap().ends_with("broken")));
 
     let put = |more: &[&str]| store.cli(&[&["object", "put", "-r", "c"], more].concat());
     put(&[scene.file("file", b"x").to_str().unwrap()]).assert_error(2, &["leave out -r"]);

@@ -41,7 +41,7 @@ pub use data::{
     ContainerRemoval, ContainerSettings, ListArgs, PublicAcls, RewindArgs, SetPropertiesArgs,
     SnapshotArgs, UnsetPropertiesArgs,
 };
-pub use files::{CpArgs, FileCommand, FindArgs, LsArgs, MvArgs, RmArgs};
+pub use files::{CpArgs, FileCommand, FindArgs, LsArgs, MvArgs, RmArgs, ShareArgs};
 pub use help::with_help_layout;
 pub use iam::{
     AccountFilter, AttachmentArgs, CheckArgs, GroupAction, IamAction, IamCommand, IdentityArg,
@@ -72,7 +72,7 @@ pub use remote::{AddRemoteArgs, RemoteAction, RemoteCommand};
 pub use replication::{ReplicationAction, ReplicationCommand, StartArgs};
 #[cfg(test)]
 pub use s3_url::parse_with_urls;
-pub use s3_url::{BucketNames, NoBuckets, UrlLine, refuse_urls_as_paths};
+pub use s3_url::{BucketNames, NoBuckets, UrlLine, refuse_two_files, refuse_urls_as_paths};
 pub use server_summary::with_server_summary;
 pub use status::StatusCommand;
 pub use transfer::{GetArgs, PutArgs, RangeArg, TreeArgs};

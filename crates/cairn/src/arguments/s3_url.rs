@@ -3,10 +3,13 @@
 //! URLs are rewritten into the positional form before the command line is parsed. So every command with a bucket
 //! argument takes them, and no command knows of them.
 
+mod two_files;
 mod words;
 
 #[cfg(test)]
 mod tests;
+
+pub use two_files::refuse_two_files;
 
 use super::Cli;
 use crate::failure::usage;

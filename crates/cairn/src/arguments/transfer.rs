@@ -23,6 +23,7 @@ Examples:
   cairn object put -r s3://website ./site --exclude '.git/*' --delete --dry-run
 
 After a URL that ends with a slash or with its bucket, the object gets the name of the file.
+If OBJECT and FILE are two local files, as from *.jpg, name the object in a URL instead.
 A single file's mode is stored unless it is 644 or 664. Its time is not stored.
 
 With -r, each file below the directory becomes an object named after its relative path. A file is
@@ -139,9 +140,10 @@ file is skipped if it has the object's size and either its modification time or 
 checksum. Stored symbolic links are restored, and no link below the directory is followed.
 
 An object that is left out is named and fails the command; the others are saved. That applies to
-names that would escape the directory or be both a file and a directory, and to names that exist as
-another kind of file. A prefix without objects fails with exit code 5. Unfinished files are named
-.NAME.XXXX.part; if the command is killed, the next run removes them.
+names that would escape the directory or be both a file and a directory, to names that exist as
+another kind of file, and to names that the file system takes for others, such as A and a. A prefix
+without objects fails with exit code 5. Unfinished files are named .NAME.XXXX.part; if the command
+is killed, the next run removes them.
 
 --delete removes the files without an object, and lets links and files replace each other. It
 removes nothing if the listing fails or has no file. If a download fails, it removes only the files

@@ -4,4 +4,5 @@ pub mod account;
 pub mod container;
 pub mod files;
 pub mod object;
+mod report;
 mod stale_counts;

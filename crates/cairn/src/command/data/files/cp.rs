@@ -2,9 +2,10 @@
 
 use super::{
     between::{Operation, StoreTransfer},
+    clashes::{self, Clashes},
     folder, local,
     location::{Location, ObjectUrl, Operands},
-    report::{FolderReport, Verb},
+    report::FolderReport,
     rm,
 };
 use crate::{
@@ -23,27 +24,30 @@ pub async fn run(context: &ObjectContext, args: &CpArgs) -> anyhow::Result<Exit>
     let transfer =
         StoreTransfer { context, operation: Operation::Copy, dry_run: args.selection.dry_run };
     if args.selection.recursive {
-        Box::pin(copy_folder(&transfer, operands.only_source()?, &operands.target, args)).await?;
-        return Ok(Exit::Ok);
+        let source = operands.only_source()?;
+        return Box::pin(copy_folder(&transfer, source, &operands.target, args)).await;
     }
     let pairs = operands.pairs()?;
-    let is_local = |location: &Location| matches!(location, Location::Local(_));
-    if let Some((source, target)) = pairs.iter().find(|(from, to)| is_local(from) && is_local(to)) {
-        return Err(no_url(source, target));
-    }
     let mut batch = BatchResults::new(context.output, pairs.len());
-    for (source, target) in &pairs {
-        batch.record(match (*source, target) {
-            (Location::Url(from), Location::Url(to)) => Box::pin(transfer.object(from, to)).await,
-            (Location::Local(file), Location::Url(to)) => {
-                local::upload(context, file, to, args).await
+    for pair in pairs {
+        let work = async {
+            let (source, target) = pair?;
+            if let Location::Url(to) = &target {
+                clashes::refuse(context, to, None).await?;
             }
-            (Location::Url(from), Location::Local(file)) => {
-                local::create_folder(&operands.target, args)?;
-                local::download(context, from, file, args).await
+            match (source, &target) {
+                (Location::Url(from), Location::Url(to)) => transfer.object(from, to).await,
+                (Location::Local(file), Location::Url(to)) => {
+                    local::upload(context, file, to, args).await
+                }
+                (Location::Url(from), Location::Local(file)) => {
+                    local::create_folder(&operands.target, args)?;
+                    local::download(context, from, file, args).await
+                }
+                (Location::Local(_), Location::Local(_)) => Err(no_url(source, &target)),
             }
-            (Location::Local(_), Location::Local(_)) => Err(no_url(source, target)),
-        })?;
+        };
+        batch.record(Box::pin(work).await)?;
     }
     Ok(batch.exit())
 }
@@ -57,18 +61,24 @@ async fn copy_folder(
     source: &Location,
     target: &Location,
     args: &CpArgs,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<Exit> {
     let context = transfer.context;
     if source.is_stream() || target.is_stream() {
         return Err(usage!("- stands for one file: leave out -r"));
     }
+    if args.follow_links && matches!(source, Location::Url(_)) {
+        return Err(usage!("--follow-links applies only to uploads: leave it out"));
+    }
     let (from, to) = match (source, target) {
         (Location::Url(from), Location::Url(to)) => (from.to_folder(), to.to_folder()),
         (Location::Local(path), Location::Url(to)) => {
-            return local::upload(context, path, &to.to_folder(), args).await;
+            clashes::refuse(context, &to.to_folder(), None).await?;
+            local::upload(context, path, &to.to_folder(), args).await?;
+            return Ok(Exit::Ok);
         }
         (Location::Url(from), Location::Local(path)) => {
-            return local::download(context, &from.to_folder(), path, args).await;
+            local::download(context, &from.to_folder(), path, args).await?;
+            return Ok(Exit::Ok);
         }
         (Location::Local(_), Location::Local(_)) => return Err(no_url(source, target)),
     };
@@ -76,13 +86,14 @@ async fn copy_folder(
         return Err(usage!("--delete would delete the source {from}, which is within {to}"));
     }
     let exclusions = Exclusions::new(&args.selection.exclude)?;
-    // This fails if any object fails or none is listed, so that nothing is deleted then.
-    transfer.folder((&from, &to), &exclusions, args.jobs.count).await?;
-    if args.delete {
-        let surplus = surplus(context, (&from, &to), &exclusions).await?;
-        delete_surplus(context, &to, &surplus, args).await?;
-    }
-    Ok(())
+    let is_surplus = |name: &ObjectName| args.delete && !exclusions.excludes(to.relative(name));
+    let clashes = Clashes::find(context, (&from, &to), &exclusions, &is_surplus).await?;
+    let deletion = async |report: &mut FolderReport| match args.delete {
+        true => delete_surplus(context, (&from, &to), &exclusions, args.yes, report).await,
+        false => Ok(()),
+    };
+    let ending = transfer.folder((&from, &to), &exclusions, args.jobs.count, deletion).await;
+    clashes.report(ending, context.output)
 }
 
 /// The names and sizes of the objects in `to` whose names `from` lacks.
@@ -118,23 +129,25 @@ async fn surplus(
 
 async fn delete_surplus(
     context: &ObjectContext,
-    url: &ObjectUrl,
-    surplus: &[(ObjectName, u64)],
-    args: &CpArgs,
+    (from, to): (&ObjectUrl, &ObjectUrl),
+    exclusions: &Exclusions,
+    yes: bool,
+    report: &mut FolderReport,
 ) -> anyhow::Result<()> {
-    let dry_run = args.selection.dry_run;
-    if !dry_run && !surplus.is_empty() {
-        let bytes = surplus.iter().map(|(_, bytes)| bytes).sum();
-        let warning = rm::warning(url, surplus.len() as u64, bytes);
-        confirm::insist(warning, args.yes, context.output).await?;
+    if report.has_failures() {
+        report.withhold_deletion("not all objects were copied");
+        return Ok(());
     }
-    let mut report = FolderReport::new(Verb::Delete, dry_run, context.output);
-    let deletion = async {
-        for page in surplus.chunks(folder::PAGE_SIZE) {
-            rm::delete_page(context, url, page, &mut report).await?;
-        }
-        anyhow::Ok(())
-    };
-    let ending = deletion.await;
-    report.finish(ending)
+    let surplus = surplus(context, (from, to), exclusions).await?;
+    if !report.is_dry_run() && !surplus.is_empty() {
+        let bytes = surplus.iter().map(|(_, bytes)| bytes).sum();
+        let warning = rm::warning(to, surplus.len() as u64, bytes);
+        // The bar would overwrite the question.
+        report.progress.finish();
+        confirm::insist(warning, yes, context.output).await?;
+    }
+    for page in surplus.chunks(folder::PAGE_SIZE) {
+        rm::delete_page(context, to, page, report).await?;
+    }
+    Ok(())
 }

@@ -177,8 +177,8 @@ impl Operands {
         }
     }
 
-    /// Each source with its own target, for a command without `-r`.
-    pub fn pairs(&self) -> anyhow::Result<Vec<(&Location, Location)>> {
+    /// Each source with its own target, or why it has none, for a command without `-r`.
+    pub fn pairs(&self) -> anyhow::Result<Vec<anyhow::Result<(&Location, Location)>>> {
         let Self { sources, target } = self;
         if sources.len() > 1 && !target.is_folder() {
             return Err(usage!(
@@ -186,9 +186,8 @@ impl Operands {
                  a slash"
             ));
         }
-        let mut pairs = Vec::new();
         let mut taken = HashMap::new();
-        for source in sources {
+        let pairs = sources.iter().map(|source| {
             if source.is_folder() {
                 return Err(usage!("{source} is a folder: add -r"));
             }
@@ -196,11 +195,14 @@ impl Operands {
             if *source == target {
                 return Err(usage!("{source} is both the source and the target"));
             }
-            if let Some(other) = taken.insert(target.clone(), source) {
-                return Err(usage!("{other} and {source} would both become {target}"));
+            if let Some(other) = taken.get(&target) {
+                return Err(usage!(
+                    "{source} is left out: it and {other} would both become {target}"
+                ));
             }
-            pairs.push((source, target));
-        }
-        Ok(pairs)
+            taken.insert(target.clone(), source);
+            Ok((source, target))
+        });
+        Ok(pairs.collect())
     }
 }

@@ -2,6 +2,7 @@
 
 use super::{
     between::{Operation, StoreTransfer},
+    clashes::{self, Clashes},
     location::{Location, ObjectUrl, Operands},
 };
 use crate::{
@@ -12,6 +13,7 @@ use crate::{
     },
     failure::{Exit, usage},
 };
+use model::ObjectName;
 
 pub async fn run(context: &ObjectContext, args: &MvArgs) -> anyhow::Result<Exit> {
     let operands = Operands::parse(&args.paths)?;
@@ -24,13 +26,25 @@ pub async fn run(context: &ObjectContext, args: &MvArgs) -> anyhow::Result<Exit>
     if args.selection.recursive {
         let (from, to) = (url_of(operands.only_source()?)?.to_folder(), target.to_folder());
         let exclusions = Exclusions::new(&args.selection.exclude)?;
-        transfer.folder((&from, &to), &exclusions, args.jobs.count).await?;
-        return Ok(Exit::Ok);
+        let is_moved = |name: &ObjectName| {
+            let is_source = from.bucket == to.bucket && name.as_str().starts_with(&from.key);
+            is_source && !exclusions.excludes(from.relative(name))
+        };
+        let clashes = Clashes::find(context, (&from, &to), &exclusions, &is_moved).await?;
+        let ending =
+            transfer.folder((&from, &to), &exclusions, args.jobs.count, async |_| Ok(())).await;
+        return clashes.report(ending, context.output);
     }
     let pairs = operands.pairs()?;
     let mut batch = BatchResults::new(context.output, pairs.len());
-    for (source, target) in &pairs {
-        batch.record(transfer.object(url_of(source)?, url_of(target)?).await)?;
+    for pair in pairs {
+        let work = async {
+            let (source, target) = pair?;
+            let (from, to) = (url_of(source)?, url_of(&target)?);
+            clashes::refuse(context, to, Some(from)).await?;
+            transfer.object(from, to).await
+        };
+        batch.record(work.await)?;
     }
     Ok(batch.exit())
 }

@@ -6,17 +6,17 @@ use super::{
     report::{Change, FolderReport, Outcome, Verb},
 };
 use crate::{
-    arguments::{DeleteArgs, RmArgs},
+    arguments::RmArgs,
     command::{
         common::{batch::BatchResults, confirm, input},
-        data::object::{Exclusions, ObjectContext, delete},
+        data::object::{Exclusions, ObjectContext},
     },
     failure::{Exit, usage},
     output::{printable, words},
 };
 use client::Error;
 use futures::TryStreamExt;
-use model::{ObjectEntry, ObjectName};
+use model::{ErrorKind, ObjectEntry, ObjectName};
 
 pub async fn run(context: &ObjectContext, args: &RmArgs) -> anyhow::Result<Exit> {
     let mut urls = input::parse_all(&args.urls, ObjectUrl::parse)?;
@@ -24,8 +24,6 @@ pub async fn run(context: &ObjectContext, args: &RmArgs) -> anyhow::Result<Exit>
     let dry_run = args.selection.dry_run;
     if args.selection.recursive {
         urls = urls.iter().map(ObjectUrl::to_folder).collect();
-    } else if let Some(url) = urls.iter().find(|url| url.is_folder()) {
-        return Err(usage!("{url} is a folder: add -r to delete everything in it"));
     }
     let mut batch = BatchResults::new(context.output, urls.len());
     for url in &urls {
@@ -50,17 +48,22 @@ async fn delete_object(
     url: &ObjectUrl,
     dry_run: bool,
 ) -> anyhow::Result<()> {
-    if dry_run {
-        context.client.show_object(&context.account, &url.bucket, &url.object()?).await?;
-        return Ok(Change::new(Verb::Delete, url, dry_run).show(context.output)?);
+    if url.is_folder() {
+        return Err(usage!("{url} is a folder: add -r to delete everything in it"));
     }
-    let args = DeleteArgs {
-        container: url.bucket.as_str().into(),
-        objects: vec![url.key.as_str().into()],
-        ..DeleteArgs::default()
-    };
-    // The failure of a single object is an error, and not only an exit code.
-    delete::run(context, &args).await.map(drop)
+    let ObjectContext { client, account, output } = context;
+    let name = url.object()?;
+    // A versioned bucket would give a deleted object another delete marker.
+    match client.show_object(account, &url.bucket, &name).await {
+        Ok(_) => {}
+        // A key may delete what it may not read.
+        Err(error) if error.kind() == ErrorKind::Denied => {}
+        Err(error) => return Err(error.into()),
+    }
+    if !dry_run && !client.remove_object(account, &url.bucket, &name).await?.found {
+        return Err(folder::nothing_matches(url));
+    }
+    Ok(Change::new(Verb::Delete, url, dry_run).show(*output)?)
 }
 
 async fn confirm_folder(

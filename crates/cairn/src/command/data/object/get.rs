@@ -7,11 +7,15 @@ use super::{
     tree::{
         mode::{self, FileMode},
         mtime::ChangeTime,
+        spelling,
     },
 };
 use crate::{
     arguments::{GetArgs, RangeArg},
-    command::common::input,
+    command::{
+        common::input,
+        data::report::{self, Change, Verb},
+    },
     failure::usage,
     output::{self, TransferProgress, printable, words},
 };
@@ -27,13 +31,16 @@ use std::path::{Path, PathBuf};
 /// A completed download, for `--json`.
 #[derive(Serialize)]
 struct DownloadView<'a> {
+    #[serde(flatten)]
+    change: Change,
     account: &'a str,
     container: &'a str,
     object: &'a str,
     version: Version,
     /// Null for standard output.
     file: Option<&'a PathBuf>,
-    /// Bytes written.
+    /// Bytes written. `change` prints them.
+    #[serde(skip)]
     bytes: u64,
     /// The size of the whole object.
     size: u64,
@@ -51,7 +58,7 @@ pub async fn run(context: &ObjectContext, args: GetArgs) -> anyhow::Result<()> {
             "standard output is a terminal: pass a file name, or redirect the output"
         ));
     }
-    refuse_restored_link(&object, &file)?;
+    refuse_other_file(&object, &file)?;
     let mut get = context.client.get_object(&context.account, &container, &object);
     if let Some(version) = args.version {
         get = get.version(Version(version));
@@ -64,9 +71,10 @@ pub async fn run(context: &ObjectContext, args: GetArgs) -> anyhow::Result<()> {
     // Open the object first, so that no file is created for a missing object.
     let opened = get.ranges(ranges.clone()).open().await?;
     let stored = opened.object();
+    let change = Change::new(Verb::Save, &report::url(&container, &object), args.tree.dry_run);
+    let change = change.with_target(&file.display());
     if args.tree.dry_run {
-        let text = format!("would download {object} to {}", file.display());
-        return context.report_dry_run((&container, &object), &file, text);
+        return Ok(change.show(context.output)?);
     }
     let version = stored.entry.version;
     let stored_mode = FileMode::recorded(&stored.entry, &stored.properties);
@@ -108,6 +116,7 @@ pub async fn run(context: &ObjectContext, args: GetArgs) -> anyhow::Result<()> {
     progress.finish();
 
     let view = DownloadView {
+        change: change.with_bytes(bytes),
         account: context.account.as_str(),
         container: container.as_str(),
         object: object.as_str(),
@@ -129,18 +138,22 @@ pub async fn run(context: &ObjectContext, args: GetArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A link with the object's own name may come from a recursive download, so the bucket's writers chose its target.
-fn refuse_restored_link(object: &ObjectName, file: &Path) -> anyhow::Result<()> {
+/// A file that has the object's own name must not stand for another one, because the bucket's writers chose that name.
+/// If it is a link, it may come from a recursive download, and they chose its target too.
+fn refuse_other_file(object: &ObjectName, file: &Path) -> anyhow::Result<()> {
     let has_same_name = file.file_name() == Path::new(object.as_str()).file_name();
     let is_stream = file.as_os_str() == "-"
         || ["/dev/stdout", "/dev/stderr", "/dev/fd"].iter().any(|it| file.starts_with(it));
-    if has_same_name && file.is_symlink() && !is_stream {
+    if !has_same_name || is_stream {
+        return Ok(());
+    }
+    if file.is_symlink() {
         return Err(usage!(
             "{} is a symbolic link; remove it, or pass the file that it points to",
             printable(&file.to_string_lossy())
         ));
     }
-    Ok(())
+    Ok(spelling::check_file(file)?)
 }
 
 /// The data to download: the whole object, or ranges of it.

@@ -1,7 +1,7 @@
 //! `cairn object`.
 
 mod change_policy;
-pub(super) mod delete;
+mod delete;
 mod exclude;
 mod explain;
 pub(super) mod get;
@@ -37,7 +37,7 @@ use client::Client;
 use gateway::resolve::{self, IndirectKind, LogicalObject, ResolveError};
 use model::{AccountName, ContainerName, ErrorKind, Object, ObjectName, Subject, Version};
 use s3_ids::S3Ids;
-use std::{ffi::OsStr, path::Path, time::Duration};
+use std::{ffi::OsStr, time::Duration};
 use view::ObjectView;
 
 /// The client, account and output that the object commands share.
@@ -264,23 +264,6 @@ impl ObjectContext {
             ),
         };
         Err(model::Error::new(ErrorKind::Conflict, Subject::Object, message).into())
-    }
-
-    /// Reports the transfer of one file that `--dry-run` leaves undone.
-    fn report_dry_run(
-        &self,
-        (container, object): (&ContainerName, &ObjectName),
-        file: &Path,
-        text: String,
-    ) -> anyhow::Result<()> {
-        let view = serde_json::json!({
-            "account": self.account.as_str(),
-            "container": container.as_str(),
-            "object": object.as_str(),
-            "file": file.display().to_string(),
-            "dry_run": true,
-        });
-        Ok(self.output.show(&view, |_| printable(&text))?)
     }
 
     /// Reports how an object was changed; with `--json`, prints the updated object.

@@ -8,7 +8,10 @@ use super::{
 };
 use crate::{
     arguments::PutArgs,
-    command::common::{input, locks, session, timestamp},
+    command::{
+        common::{input, locks, session, timestamp},
+        data::report::{self, Change, Verb},
+    },
     failure::usage,
     output::{printable, words},
 };
@@ -22,6 +25,8 @@ use tokio::time::Instant;
 /// The object that was stored, for `--json`.
 #[derive(Serialize)]
 struct UploadView<'a> {
+    #[serde(flatten)]
+    change: Change,
     account: &'a str,
     container: &'a str,
     object: &'a str,
@@ -59,12 +64,13 @@ pub async fn run(context: &ObjectContext, args: PutArgs) -> anyhow::Result<()> {
         context.require_own_data(&container, &object, None).await?;
     }
     let (source, metadata) = source::open(&file, context.output).await?;
+    let change = Change::new(Verb::Store, &file.display(), args.tree.dry_run);
+    let change = change.with_target(&report::url(&container, &object));
     if args.tree.dry_run {
         if !args.create_bucket {
             context.require_container(&container).await?;
         }
-        let text = format!("would store {} as {object} in {container}", file.display());
-        return context.report_dry_run((&container, &object), &file, text);
+        return Ok(change.show(context.output)?);
     }
     // Without its mode, a private file would come back readable by everybody.
     if let Some(file_mode) = metadata.as_ref().map(FileMode::of)
@@ -120,6 +126,7 @@ pub async fn run(context: &ObjectContext, args: PutArgs) -> anyhow::Result<()> {
         context.output.note(&format!("note: {failure}"));
     }
     let view = UploadView {
+        change: change.with_bytes(stored.size),
         account: context.account.as_str(),
         container: container.as_str(),
         object: object.as_str(),

@@ -7,7 +7,7 @@ use super::{
     markers,
     object_list::ObjectCursor,
     relative_path::RelativePath,
-    report::{FileOutcome, FileReport, ResultCollector},
+    report::{FileOutcome, FileReport},
     run_planned, surplus,
     target::TargetDirectory,
 };
@@ -20,7 +20,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use tokio::sync::mpsc;
 
 pub async fn run(context: &ObjectContext, args: GetArgs) -> anyhow::Result<()> {
-    let tree = Tree::new(context, TreeCommand::Get(&args))?;
+    let (tree, mut results) = Tree::new(context, TreeCommand::Get(&args))?;
     if tree.directory.is_file() {
         return Err(usage!("{} is a file; pass a directory", tree.directory.display()));
     }
@@ -29,7 +29,6 @@ pub async fn run(context: &ObjectContext, args: GetArgs) -> anyhow::Result<()> {
     if listing.seek("").await?.is_none() {
         report_empty_listing(&tree)?;
     }
-    let mut results = ResultCollector::new(&tree);
     let mut approved = None;
     let mut obstacles = BTreeSet::new();
     if tree.delete {
@@ -55,7 +54,7 @@ pub async fn run(context: &ObjectContext, args: GetArgs) -> anyhow::Result<()> {
         }
     }
     let finished = blocking(move || target.finish()).await;
-    results.close(outcome.and(finished))
+    tree.finish(results, outcome.and(finished))
 }
 
 /// A bucket can be empty, but a folder exists only through its objects.

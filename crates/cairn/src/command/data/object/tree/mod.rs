@@ -6,8 +6,9 @@
 //!
 //! | Rule | Enforced in |
 //! |---|---|
-//! | Whatever is left out is named, and fails the command. | `report` |
-//! | One name's failure is that name's alone. | `report` |
+//! | Whatever is left out is named, and fails the command. | `data::report` |
+//! | No two names are merged into one. | `conflicts`, `spelling` |
+//! | One name's failure is that name's alone. | `data::report` |
 //! | A transfer needs no more rights than `aws s3 sync`. | `object_list`, `uploader` |
 //! | A download is written where it will stay, and keeps the mode and owner of what it replaces. | `UnfinishedFile` |
 //! | A round trip keeps modes, times and links, but sets no setuid bit and writes through no link. | `mode`, `target` |
@@ -24,6 +25,7 @@ pub mod mtime;
 mod object_list;
 mod relative_path;
 mod report;
+pub mod spelling;
 mod stored_object;
 mod surplus;
 mod target;
@@ -32,20 +34,23 @@ mod uploader;
 mod walk;
 
 pub use download::run as down;
+pub use object_list::ObjectCursor;
 pub use upload::run as up;
 
 use super::{Exclusions, ObjectContext};
 use crate::{
     arguments::{GetArgs, PutArgs},
-    command::common::input,
+    command::{
+        common::input,
+        data::report::{FolderReport, TreeNames},
+    },
     output::{BatchProgress, Output},
 };
 use anyhow::Context;
 use client::Client;
 use futures::future::BoxFuture;
 use model::{AccountName, ContainerName, ObjectEntry};
-use object_list::ObjectCursor;
-use report::{Caveats, FileReport, ResultCollector};
+use report::{Caveats, FileReport};
 use std::{path::PathBuf, sync::Arc, time::Duration};
 use tokio::{sync::mpsc, task::JoinSet};
 use tokio_util::task::AbortOnDropHandle;
@@ -57,8 +62,8 @@ const PLANNED_AHEAD: usize = 4096;
 /// concurrent transfers share.
 const DEFAULT_JOBS: u16 = 8;
 
-/// The interval between plain progress lines.
-const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
+/// How often a run without results checks whether a line of progress is due.
+const PROGRESS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The direction of the transfer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -94,7 +99,10 @@ enum TreeCommand<'a> {
 }
 
 impl Tree {
-    fn new(context: &ObjectContext, command: TreeCommand<'_>) -> anyhow::Result<Arc<Self>> {
+    fn new(
+        context: &ObjectContext,
+        command: TreeCommand<'_>,
+    ) -> anyhow::Result<(Arc<Self>, FolderReport)> {
         use TransferDirection::{Download, Upload};
         let (direction, container, directory, args) = match command {
             TreeCommand::Put(put) => (Upload, &put.container, &put.object, &put.tree),
@@ -105,13 +113,18 @@ impl Tree {
         if !prefix.is_empty() && !prefix.ends_with('/') {
             prefix.push('/');
         }
-        // A bar would tear the lines of a dry run.
-        let is_silent = context.output.json || args.dry_run;
-        Ok(Arc::new(Self {
+        let container = input::container(container)?;
+        let names = TreeNames {
+            account: context.account.to_string(),
+            container: container.to_string(),
+            directory: directory.display().to_string(),
+        };
+        let results = FolderReport::new(direction.verb(), args.dry_run, context.output);
+        let tree = Self {
             direction,
             client: context.client.clone(),
             account: context.account.clone(),
-            container: input::container(container)?,
+            container,
             prefix,
             directory: directory.into(),
             exclusions: Exclusions::new(&args.exclude)?,
@@ -121,9 +134,10 @@ impl Tree {
             delete: args.delete,
             yes: args.yes,
             output: context.output,
-            transfers: BatchProgress::new(Output { json: is_silent }),
+            transfers: results.progress.clone(),
             caveats: Caveats::default(),
-        }))
+        };
+        Ok((Arc::new(tree), results.with_tree_names(names)))
     }
 
     fn listing(&self) -> ObjectCursor {
@@ -149,7 +163,7 @@ enum PlannedFile {
 /// Runs the transfers from `plan` concurrently and records the results.
 async fn run_planned<F>(
     tree: &Tree,
-    results: &mut ResultCollector<'_>,
+    results: &mut FolderReport,
     plan: impl FnOnce(mpsc::Sender<PlannedFile>) -> F,
 ) -> anyhow::Result<()>
 where
@@ -158,14 +172,13 @@ where
     let (sender, mut planned) = mpsc::channel(PLANNED_AHEAD);
     let mut planning = AbortOnDropHandle::new(tokio::spawn(plan(sender)));
     let mut running = JoinSet::new();
-    let mut progress_timer = tokio::time::interval(PROGRESS_INTERVAL);
-    progress_timer.tick().await;
+    let mut progress_timer = tokio::time::interval(PROGRESS_CHECK_INTERVAL);
     let mut all_planned = false;
     let outcome = loop {
         let has_slot = !all_planned && running.len() < usize::from(tree.jobs);
         let recorded = tokio::select! {
             next = planned.recv(), if has_slot => match next {
-                Some(PlannedFile::Decided(report)) => results.record(report),
+                Some(PlannedFile::Decided(report)) => tree.record(results, report),
                 Some(PlannedFile::Transfer(work)) => {
                     running.spawn(work);
                     Ok(())
@@ -176,11 +189,11 @@ where
                 }
             },
             Some(joined) = running.join_next() => match joined {
-                Ok(report) => results.record(report),
+                Ok(report) => tree.record(results, report),
                 Err(error) => Err(anyhow::Error::new(error).context("a transfer task failed")),
             },
             _ = progress_timer.tick() => {
-                tree.transfers.print_line();
+                results.show_progress();
                 Ok(())
             }
         };

@@ -55,6 +55,10 @@ impl ObjectCursor {
         Self { may_be_missing, ..self }
     }
 
+    pub fn without_properties(self) -> Self {
+        Self { with_properties: false, ..self }
+    }
+
     pub async fn next(&mut self) -> Result<Option<ObjectEntry>, Error> {
         while self.page.is_empty() && self.fetch_page().await? {}
         Ok(self.page.pop_front())

@@ -34,6 +34,10 @@ impl RelativePath {
         &self.0
     }
 
+    pub fn as_path(&self) -> &Path {
+        Path::new(&self.0)
+    }
+
     pub fn parent(&self) -> &Path {
         Path::new(self.0.rsplit_once('/').map_or("", |(parent, _)| parent))
     }

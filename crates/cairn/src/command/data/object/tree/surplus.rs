@@ -7,12 +7,12 @@ use super::{
     TransferDirection, Tree, blocking,
     object_list::ObjectCursor,
     relative_path::RelativePath,
-    report::{FileOutcome, FileReport, ResultCollector},
+    report::{FileOutcome, FileReport},
     target::TargetDirectory,
     walk::{DirectoryWalk, EntryKind},
 };
 use crate::{
-    command::common::confirm,
+    command::{common::confirm, data::report::FolderReport},
     failure,
     output::{printable, words},
 };
@@ -118,7 +118,7 @@ pub async fn files(
 pub async fn approve(
     tree: &Tree,
     found: anyhow::Result<BTreeSet<String>>,
-    results: &mut ResultCollector<'_>,
+    results: &mut FolderReport,
 ) -> anyhow::Result<Option<BTreeSet<String>>> {
     let surplus = match found {
         Ok(surplus) => surplus,
@@ -149,7 +149,7 @@ pub async fn approve(
 pub async fn delete_objects(
     tree: &Tree,
     surplus: BTreeSet<String>,
-    results: &mut ResultCollector<'_>,
+    results: &mut FolderReport,
 ) -> anyhow::Result<()> {
     let report = |object: &ObjectName, outcome| FileReport {
         object: Some(object.as_str().to_owned()),
@@ -159,7 +159,8 @@ pub async fn delete_objects(
     let objects =
         surplus.iter().map(|name| name.parse()).collect::<Result<Vec<ObjectName>, _>>()?;
     if tree.dry_run {
-        return objects.iter().try_for_each(|it| results.record(report(it, FileOutcome::Deleted)));
+        let record = |object| tree.record(results, report(object, FileOutcome::Deleted));
+        return objects.iter().try_for_each(record);
     }
     for batch in objects.chunks(OBJECTS_PER_REQUEST) {
         let deleting = tree.client.delete_objects(&tree.account, &tree.container, batch.to_vec());
@@ -170,7 +171,7 @@ pub async fn delete_objects(
                     FileOutcome::Failed(anyhow::Error::new(error).context("cannot delete"))
                 }
             };
-            results.record(report(&object, outcome))?;
+            tree.record(results, report(&object, outcome))?;
         }
     }
     Ok(())
@@ -180,7 +181,7 @@ pub async fn delete_files(
     tree: &Tree,
     target: &Arc<TargetDirectory>,
     surplus: &BTreeSet<String>,
-    results: &mut ResultCollector<'_>,
+    results: &mut FolderReport,
 ) -> anyhow::Result<()> {
     // In this order, a directory comes after its entries.
     for name in surplus.iter().rev() {
@@ -194,11 +195,8 @@ pub async fn delete_files(
         };
         let deleted = deleted.context("cannot delete");
         let outcome = deleted.map_or_else(FileOutcome::Failed, |()| FileOutcome::Deleted);
-        results.record(FileReport {
-            object: None,
-            file: Some(tree.directory.join(name)),
-            outcome,
-        })?;
+        let file = Some(tree.directory.join(name));
+        tree.record(results, FileReport { object: None, file, outcome })?;
     }
     Ok(())
 }

@@ -7,6 +7,7 @@ use super::{
     lock::{DIRECTORY_FLAGS, DownloadLock},
     mtime::Mtime,
     relative_path::RelativePath,
+    spelling::Spellings,
     walk::{DirectoryWalk, EntryKind},
 };
 use crate::command::data::object::Exclusions;
@@ -48,6 +49,7 @@ pub struct TargetDirectory {
     root: Option<OwnedFd>,
     /// `None` in a dry run.
     _lock: Option<DownloadLock>,
+    spellings: Spellings,
     /// Directories with new entries, which must be synced to make the names durable.
     unsynced_dirs: Mutex<BTreeSet<PathBuf>>,
     /// The modes of new directories. They are set last, because they may forbid writing.
@@ -84,6 +86,7 @@ impl TargetDirectory {
             path: path.into(),
             root,
             _lock: lock,
+            spellings: Spellings::default(),
             unsynced_dirs: Mutex::default(),
             directory_modes: Mutex::default(),
         })
@@ -99,6 +102,7 @@ impl TargetDirectory {
             Err(Errno::NOENT) => return Ok(ExistingEntry::Nothing),
             stat => stat?,
         };
+        self.spellings.check(&parent, relative.as_path())?;
         Ok(match FileType::from_raw_mode(stat.st_mode) {
             FileType::RegularFile => {
                 // If it has just become a pipe, opening it must not wait for a writer.
@@ -117,7 +121,8 @@ impl TargetDirectory {
     pub fn make_directory(&self, relative: &RelativePath, mode: Option<u32>) -> anyhow::Result<()> {
         let parent = self.make_parent(relative)?;
         let first_mode = Mode::from_raw_mode(mode.unwrap_or(NEW_DIRECTORY_MODE)) | Mode::RWXU;
-        fs::mkdirat(&parent, relative.file_name(), first_mode)?;
+        let create = || fs::mkdirat(&parent, relative.file_name(), first_mode);
+        self.spellings.create(&parent, relative.as_path(), create)?;
         if let Some(mode) = mode {
             self.directory_modes.lock().insert(relative.as_str().into(), mode);
         }
@@ -131,7 +136,11 @@ impl TargetDirectory {
         replaced: Option<&Metadata>,
         new_mode: Option<u32>,
     ) -> anyhow::Result<UnfinishedFile> {
-        let parent = OpenParent { directory: self.make_parent(relative)?, _target: self.clone() };
+        let parent = OpenParent {
+            directory: self.make_parent(relative)?,
+            path: relative.parent().into(),
+            target: self.clone(),
+        };
         let name = OsStr::new(relative.file_name());
         Ok(UnfinishedFile::create(Box::new(parent), name, replaced, new_mode)?)
     }
@@ -150,7 +159,8 @@ impl TargetDirectory {
         let times = Timestamps { last_access: time, last_modification: time };
         // Some file systems keep no times for links.
         let _ = fs::utimensat(&parent, &temporary, &times, AtFlags::SYMLINK_NOFOLLOW);
-        let renamed = fs::renameat(&parent, &temporary, &parent, relative.file_name());
+        let rename = || fs::renameat(&parent, &temporary, &parent, relative.file_name());
+        let renamed = self.spellings.create(&parent, relative.as_path(), rename);
         if renamed.is_err() {
             let _ = fs::unlinkat(&parent, &temporary, AtFlags::empty());
         }
@@ -161,10 +171,11 @@ impl TargetDirectory {
     pub fn remove(&self, relative: &RelativePath, is_directory: bool) -> anyhow::Result<()> {
         let Some(parent) = self.open_directory(relative.parent(), false)? else { return Ok(()) };
         let flags = if is_directory { AtFlags::REMOVEDIR } else { AtFlags::empty() };
-        match fs::unlinkat(&parent, relative.file_name(), flags) {
+        let remove = || match fs::unlinkat(&parent, relative.file_name(), flags) {
             Err(Errno::NOENT) => Ok(()),
-            removed => Ok(removed?),
-        }
+            removed => removed,
+        };
+        Ok(self.spellings.remove(&parent, relative.as_path(), remove)?)
     }
 
     /// Makes all new names durable, and gives new directories their modes.
@@ -199,17 +210,11 @@ impl TargetDirectory {
         let mut current_dir = root.try_clone()?;
         let mut path = PathBuf::new();
         for part in relative {
-            if create {
-                match fs::mkdirat(&current_dir, part, Mode::from_raw_mode(NEW_DIRECTORY_MODE)) {
-                    Ok(()) => {
-                        self.unsynced_dirs.lock().insert(path.clone());
-                    }
-                    Err(Errno::EXIST) => {}
-                    Err(error) => return Err(error.into()),
-                }
-            }
             path.push(part);
-            current_dir = match fs::openat(&current_dir, part, DIRECTORY_FLAGS, Mode::empty()) {
+            if create {
+                self.make_missing_directory(&current_dir, &path)?;
+            }
+            let next = match fs::openat(&current_dir, part, DIRECTORY_FLAGS, Mode::empty()) {
                 Ok(next) => next,
                 Err(Errno::NOENT) => return Ok(None),
                 Err(Errno::NOTDIR | Errno::LOOP) => {
@@ -217,8 +222,21 @@ impl TargetDirectory {
                 }
                 Err(error) => return Err(error.into()),
             };
+            self.spellings.check(&current_dir, &path)?;
+            current_dir = next;
         }
         Ok(Some(current_dir))
+    }
+
+    fn make_missing_directory(&self, parent: &OwnedFd, path: &Path) -> io::Result<()> {
+        let name = path.file_name().unwrap_or_default();
+        let create = || fs::mkdirat(parent, name, Mode::from_raw_mode(NEW_DIRECTORY_MODE));
+        match self.spellings.create(parent, path, create) {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => return Ok(()),
+            created => created?,
+        }
+        self.unsynced_dirs.lock().extend(path.parent().map(PathBuf::from));
+        Ok(())
     }
 }
 
@@ -235,7 +253,8 @@ fn remove_unfinished_files(root: &Path) -> anyhow::Result<()> {
 /// The directory of an unfinished file. It holds the target's lock for as long as that file exists.
 struct OpenParent {
     directory: OwnedFd,
-    _target: Arc<TargetDirectory>,
+    path: PathBuf,
+    target: Arc<TargetDirectory>,
 }
 
 impl ParentDirectory for OpenParent {
@@ -245,7 +264,8 @@ impl ParentDirectory for OpenParent {
     }
 
     fn rename_file(&self, from: &OsStr, to: &OsStr) -> io::Result<()> {
-        Ok(fs::renameat(&self.directory, from, &self.directory, to)?)
+        let rename = || fs::renameat(&self.directory, from, &self.directory, to);
+        self.target.spellings.create(&self.directory, &self.path.join(to), rename)
     }
 
     fn remove_file(&self, name: &OsStr) -> io::Result<()> {

@@ -4,7 +4,7 @@ use super::{
     PlannedFile, Tree, TreeCommand, markers,
     mode::FileMode,
     object_list::ObjectCursor,
-    report::{FileOutcome, FileReport, ResultCollector},
+    report::{FileOutcome, FileReport},
     run_planned, surplus,
     uploader::Uploader,
     walk::{DirectoryWalk, EntryKind, WalkEntry},
@@ -32,7 +32,7 @@ struct Planner {
 }
 
 pub async fn run(context: &ObjectContext, args: PutArgs) -> anyhow::Result<()> {
-    let tree = Tree::new(context, TreeCommand::Put(&args))?;
+    let (tree, mut results) = Tree::new(context, TreeCommand::Put(&args))?;
     if tree.directory.is_file() {
         return Err(usage!("{} is a file; leave out -r", tree.directory.display()));
     }
@@ -48,7 +48,6 @@ pub async fn run(context: &ObjectContext, args: PutArgs) -> anyhow::Result<()> {
         context.require_container(&tree.container).await?;
     }
     let listing = || tree.listing().may_be_missing(args.create_bucket);
-    let mut results = ResultCollector::new(&tree);
     let mut approved = None;
     if tree.delete {
         let found = surplus::objects(&tree, listing(), args.follow_links).await;
@@ -68,7 +67,7 @@ pub async fn run(context: &ObjectContext, args: PutArgs) -> anyhow::Result<()> {
             outcome = surplus::delete_objects(&tree, to_delete, &mut results).await;
         }
     }
-    results.close(outcome)
+    tree.finish(results, outcome)
 }
 
 impl Planner {
