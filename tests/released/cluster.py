@@ -112,12 +112,32 @@ class MixedCluster(Cluster):
         print("a volume was drained while the chunk servers were replaced", flush=True)
 
 
+def expect_to_find(store: Store) -> None:
+    """`cairn find` prints only matches, also if the leader ignores its filter."""
+    store.cli("container", "create", "searched")
+    for name in ("a.jpg", "b.txt"):
+        store.cli("object", "put", "searched", name, "-", data=b"data")
+    found = store.run("find", "s3://searched", "--name", "*.jpg")
+    expect(found.stdout == b"s3://searched/a.jpg\n", f"a wrong result of a search: {found}")
+
+
+def expect_to_move(store: Store) -> None:
+    """`cairn mv` deletes its source, also if the leader would take a rename for a copy."""
+    store.cli("container", "create", "moved")
+    store.cli("object", "put", "moved", "a", "-", data=b"data")
+    store.run("mv", "s3://moved/a", "s3://moved/b")
+    found = store.run("find", "s3://moved")
+    expect(found.stdout == b"s3://moved/b\n", f"a wrong result of a move: {found}")
+
+
 def upgrade(old: str, new: str, scratch: str) -> None:
     """every daemon of a cluster is replaced under load"""
     with contextlib.ExitStack() as stack:
         # Hashes are read from snapshots. After small contents the state is compacted, and snapshots become rare.
         cluster = MixedCluster(old, new, scratch, stack, "--small-bytes=0")
         wait_until("the old release has raised its cluster", lambda: cluster.level() == PREVIOUS_LEVEL, pause=0.5)
+        expect_to_find(cluster.new)
+        expect_to_move(cluster.new)
         writers = cluster.writers([cluster.old.swift, cluster.new.swift])
         for count, meta in enumerate(cluster.metas, 1):
             cluster.expect_refusal("cluster upgrade --timeout 5s", "older release")
