@@ -56,7 +56,7 @@ def test_swift_sees_a_multipart_object_as_a_plain_one_without_an_md5(main, bucke
     main.swift.post_object(bucket, "key", {"content-type": "c/d"})
     assert key.head_object()["ETag"] == tag
     main.swift.copy_object(bucket, "key", f"/{bucket}/copy")
-    assert key.head_object(Key="copy")["ETag"] == f'"{md5(whole)}"'
+    assert key.head_object(Key="copy")["ETag"] == tag and key.read(Key="copy") == whole
 
 
 @pytest.mark.parametrize("kind", ["static", "dynamic", "link"])

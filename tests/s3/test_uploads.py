@@ -5,7 +5,6 @@ import hashlib
 
 import pytest
 
-from support.data import md5
 from support.objects import LARGE, Key, crc32, etag, set_versioning
 from support.signer import Response
 from support.store import raises_s3_error
@@ -27,7 +26,7 @@ def test_parts_with_the_checksums_of_an_sdk_become_an_object(key):
     assert (last["Body"].read(), last["PartsCount"]) == (b"end", 2)
     assert last["ContentRange"] == f"bytes {len(LARGE)}-{len(LARGE) + 2}/{len(LARGE) + 3}"
     copy = key.copy_object(CopySource=key.names, MetadataDirective="REPLACE")["CopyObjectResult"]
-    assert (copy["ETag"], copy["ChecksumCRC64NVME"]) == (f'"{md5(LARGE + b"end")}"', done["ChecksumCRC64NVME"])
+    assert (copy["ETag"], copy["ChecksumCRC64NVME"]) == (done["ETag"], done["ChecksumCRC64NVME"])
 
 
 def test_an_empty_part_makes_an_empty_object(key):

@@ -1,6 +1,7 @@
 //! Reading an object: locate, then stream.
 
 mod decrypt;
+mod linkable;
 mod reader;
 
 pub use reader::ObjectReader;

@@ -7,9 +7,13 @@ mod part;
 
 pub use complete::CompleteUpload;
 pub use create::CreateUpload;
+pub use link::LinkablePart;
 pub use part::PutPart;
 
-pub(crate) use {complete::UploadCompletion, link::PartsCopy};
+pub(crate) use {
+    complete::UploadCompletion,
+    link::{PartSource, PartsCopy},
+};
 
 use crate::{
     Client, Error,

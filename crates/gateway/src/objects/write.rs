@@ -1,11 +1,13 @@
 //! Storing objects, with the quotas, the archive and the encryption of their container. `multipart` does the same for
-//! multipart uploads; both use `data_stream`. The metadata nodes enforce the quotas.
+//! multipart uploads; both use `data_stream`. `link` stores copies without their data. The metadata nodes enforce the
+//! quotas.
 
 pub mod data_stream;
+pub mod link;
 pub mod multipart;
 
 use crate::objects::{
-    address::{FullObjectName, VersionAddress},
+    address::VersionAddress,
     archive::ArchivingOverwrite,
     cluster_access::ClusterAccess,
     encryption::ObjectKey,
@@ -15,9 +17,7 @@ use crate::objects::{
 };
 use boxed::boxed;
 use client::{
-    Condition, Container, Description, Error as ClientError, Lock, ObjectEntry, PolicyName, Source,
-    Stored,
-    requests::Linked,
+    Condition, Container, Description, Lock, PolicyName, Source, Stored,
     types::{Frozen, Protection},
 };
 
@@ -48,7 +48,7 @@ pub struct VersionDraft {
     pub delete_at: Option<u64>,
     /// The retention and legal hold.
     pub lock: Lock,
-    /// The owner and the ACL; for a hard link, also the source's sealed data key.
+    /// The owner and the ACL.
     pub protection: Protection,
     /// The key under which the data is encrypted.
     pub key: Option<ObjectKey>,
@@ -134,50 +134,4 @@ fn is_likely_rejected(container: &Container, length: Option<u64>) -> bool {
     let used = container.bytes.saturating_add(container.uploading);
     let used_after = used.saturating_add(length.unwrap_or(0));
     container.frozen != Frozen::No || container.quota.is_some_and(|quota| used_after > quota)
-}
-
-/// Copies an object by a hard link, without moving data. Returns `None` if the data must be copied instead: the
-/// source is gone, or lacks a chunk that a read can reconstruct. If the draft has no protection, the link keeps
-/// the source's encryption.
-///
-/// # Errors
-/// A condition fails, or a quota is exhausted.
-pub async fn link(
-    access: &ClusterAccess,
-    container: &Container,
-    address: VersionAddress<'_>,
-    (source_name, entry): (&FullObjectName, &ObjectEntry),
-    draft: VersionDraft,
-) -> Result<Option<Linked>, Error> {
-    let overwrite = ArchivingOverwrite::begin(access, container, address).await?;
-    let mut link = access
-        .within_quotas()
-        .link_object(&source_name.account, &source_name.container, &source_name.object)
-        .version(entry.version)
-        .to(address.account, address.container, address.object)
-        .autocreate(false)
-        .description(Description { checksum: entry.checksum.clone(), ..draft.description })
-        .lock(draft.lock)
-        .delete_at(draft.delete_at);
-    if !draft.protection.is_empty() {
-        link = link.protection(draft.protection);
-    }
-    if overwrite.is_some() {
-        link = link.keep_latest();
-    }
-    let linked = match requested!(link, draft.context).await {
-        Ok(linked) => linked,
-        // The source was overwritten or lacks a chunk, but may still be readable.
-        Err(
-            ClientError::NoSuchObject(_)
-            | ClientError::Unavailable(_)
-            | ClientError::BelowQuorum { .. }
-            | ClientError::Conflict(_),
-        ) => return Ok(None),
-        Err(error) => return Err(error.into()),
-    };
-    if let Some(overwrite) = overwrite {
-        overwrite.finish(access, address, linked.version, linked.id).await;
-    }
-    Ok(Some(linked))
 }

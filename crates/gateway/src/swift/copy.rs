@@ -12,10 +12,9 @@ use crate::{
         address::{FullObjectName, VersionAddress},
         attributes::entry,
         cluster_access::ClusterAccess,
-        encryption,
         large::{dlo::DloManifest, slo::SloSummary, symlink::SwiftSymlink},
         reader::{ResolveOptions, ResolvedObject},
-        write::{self, VersionDraft, data_stream},
+        write::{self, VersionDraft, data_stream, link},
     },
     swift::{
         access::action::SwiftAction,
@@ -242,14 +241,13 @@ async fn store(
     let sealed = resolved.object.encryption.as_ref();
     let key = Box::pin(call.gateway.key_for_copy(sealed, destination, call.target.object.as_ref()))
         .await?;
-    let same_key = encryption::can_link(sealed, key.as_ref());
     let draft = VersionDraft { description, delete_at, key, ..VersionDraft::default() };
-    let same_bytes = resolved.is_plain() && byte_range.is_none() && same_policy && same_key;
-    if let Some(md5) = entry.md5.filter(|_| same_bytes) {
-        let from = (&resolved.full_name, entry);
-        let linked = write::link(access, destination, call.address()?, from, draft.clone()).await?;
-        if let Some(linked) = linked {
-            return Ok(upload::created_response(linked.id, linked.time, &hex::encode(md5)));
+    if byte_range.is_none() && same_policy {
+        let link =
+            link::object(access, destination, call.address()?, resolved, draft.clone(), None);
+        if let Some(linked) = link.await? {
+            let md5 = linked.md5.map(hex::encode);
+            return Ok(upload::created_response(linked.id, linked.time, md5.as_deref()));
         }
     }
     let byte_range = byte_range.unwrap_or(0..size);
@@ -260,5 +258,5 @@ async fn store(
     };
     let (data, verify) = ((source, Some(bytes)), data_stream::expect_md5(None));
     let stored = write::write(access, destination, call.address()?, draft, data, verify).await?;
-    Ok(upload::created_response(stored.id, stored.time, &stored.etag()))
+    Ok(upload::created_response(stored.id, stored.time, Some(&stored.etag())))
 }

@@ -20,14 +20,16 @@ pub async fn store(
     upload: ObjectUpload,
 ) -> SwiftResult {
     let stored = write::store(access, container, call.address()?, upload).await?;
-    Ok(created_response(stored.id, stored.time, &stored.etag()))
+    Ok(created_response(stored.id, stored.time, Some(&stored.etag())))
 }
 
 /// The response for a stored object.
-pub fn created_response(id: Option<VersionId>, micros: u64, etag: &str) -> Response<Body> {
+pub fn created_response(id: Option<VersionId>, micros: u64, etag: Option<&str>) -> Response<Body> {
     let mut response = empty(StatusCode::CREATED);
     let headers = response.headers_mut();
-    headers::set(headers, "etag", etag);
+    if let Some(etag) = etag {
+        headers::set(headers, "etag", etag);
+    }
     headers::set(headers, "last-modified", &time::format_http(micros));
     if let Some(id @ VersionId::Number(_)) = id {
         headers::set(headers, versions::VERSION_ID_HEADER, &versions::format_id(id));

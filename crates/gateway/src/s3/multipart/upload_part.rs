@@ -2,7 +2,13 @@
 
 use crate::{
     http::headers,
-    objects::{cluster_access::ClusterAccess, encryption::OpenKey, kms::KeyUse, write::multipart},
+    objects::{
+        cluster_access::ClusterAccess,
+        encryption::OpenKey,
+        kms::KeyUse,
+        reader::ResolvedObject,
+        write::{link, multipart},
+    },
     s3::{
         bucket_lookup::S3Bucket,
         call::S3Call,
@@ -26,7 +32,7 @@ use s3::{
     object::{completion, encryption},
     xml::XmlWriter,
 };
-use std::sync::Arc;
+use std::{ops::Range, sync::Arc};
 
 /// Stores the body as a part.
 pub async fn put(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
@@ -49,14 +55,12 @@ pub async fn put(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
 pub async fn copy(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     let slot = PartSlot::of(call, bucket).await?;
     let source = Box::pin(CopySource::find(call)).await?;
-    let data = &source.resolved.data;
-    let range = s3::object::copy::range(&call.headers, data.size)?;
+    let range = s3::object::copy::range(&call.headers, source.resolved.data.size)?;
     source.check_size(range.end - range.start)?;
-    let input = UploadInput::of_range(data, range, completion::algorithm(&slot.upload))?;
     let mut headers = slot.headers.clone();
     source.set_version(&mut headers);
     let work = async move {
-        let part = slot.store(input).await?;
+        let part = slot.copy(&source.resolved, range).await?;
         let mut xml = XmlWriter::new("CopyPartResult");
         write_part(&mut xml, &slot.upload, &part);
         Ok((HeaderMap::new(), xml.finish()))
@@ -94,6 +98,17 @@ impl PartSlot {
         };
         let headers = data_keys::response_headers(call, sealed).await?;
         Ok(Self { access, container: bucket.container.clone(), upload, number, key, headers })
+    }
+
+    /// Stores a range of an object, as a hard link if possible.
+    async fn copy(&self, source: &ResolvedObject, range: Range<u64>) -> Result<Part> {
+        let Self { access, container, upload, number, .. } = self;
+        let link = link::part(access, container, upload, *number, source, range.clone());
+        if let Some(part) = link.await? {
+            return Ok(part);
+        }
+        let input = UploadInput::of_range(&source.data, range, completion::algorithm(upload))?;
+        self.store(input).await
     }
 
     async fn store(&self, input: UploadInput) -> Result<Part> {

@@ -112,7 +112,7 @@ async fn write_parts(
         for part in &page.parts {
             xml.element("Part", |xml| {
                 xml.text("PartNumber", part.number).text("Size", part.size);
-                fields::write_checksum(xml, part.checksum.as_ref(), None);
+                fields::write_checksum(xml, fields::checksum_of_part(resolved, part), None);
             });
         }
     });

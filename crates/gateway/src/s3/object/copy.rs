@@ -3,9 +3,9 @@
 use crate::{
     objects::{
         cluster_access::ClusterAccess,
-        encryption, internal_metadata,
+        internal_metadata,
         reader::ResolvedObject,
-        write::{self, VersionDraft},
+        write::{self, VersionDraft, link},
     },
     s3::{
         bucket_lookup::S3Bucket,
@@ -23,7 +23,8 @@ use crate::{
     },
 };
 use client::{
-    Checksum, ChecksumAlgorithm, Description, Header, ObjectName, Which, types::VersionId,
+    Checksum, ChecksumAlgorithm, Description, Header, ObjectEntry, ObjectName, Which,
+    types::VersionId,
 };
 use http::HeaderMap;
 use s3::{
@@ -57,15 +58,11 @@ pub async fn copy(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
 
     let mut headers = data_keys::draft_headers(call, &draft).await?;
     source.set_version(&mut headers);
-    let source_algorithm = fields::checksum_of(&source.resolved).map(|sum| sum.algorithm);
-    let algorithm = draft::checksum_algorithm(call)?.or(source_algorithm);
-    let link = match algorithm == source_algorithm {
-        true => as_link(call, bucket, &source, &draft).await?,
-        false => None,
-    };
-    let resolved = source.resolved;
+    let algorithm = draft::checksum_algorithm(call)?;
+    let source = source.resolved;
+    let keeps_policy = keeps_policy(call, bucket, &source.object.entry, &draft).await?;
     let task =
-        CopyTask { access, bucket: bucket.clone(), key, source: resolved, draft, link, algorithm };
+        CopyTask { access, bucket: bucket.clone(), key, source, draft, keeps_policy, algorithm };
     keep_alive::respond(call, bucket, headers, Box::pin(task.run())).await
 }
 
@@ -117,26 +114,18 @@ fn changes_anything(call: &S3Call, source: &CopySource, draft: &VersionDraft) ->
         || changing.into_iter().any(|name| call.headers.contains_key(name)))
 }
 
-/// Returns the copy as a link, if it can be one. A copy's ETag is a plain MD5, so the source must have one.
-async fn as_link(
+/// Whether the copy gets the storage policy of its source, as a link must.
+async fn keeps_policy(
     call: &S3Call,
     bucket: &S3Bucket,
-    source: &CopySource,
+    source: &ObjectEntry,
     draft: &VersionDraft,
-) -> Result<Option<VersionDraft>> {
-    let (entry, classes) = (&source.resolved.object.entry, call.gateway.storage_classes().await?);
-    let policy =
-        classes.choose(draft.policy.as_ref().or(bucket.storage_policy()), Some(entry.size));
-    let sealed = &source.resolved.object.encryption;
-    let same_bytes = source.resolved.is_plain()
-        && entry.md5.is_some()
-        && policy.is_some_and(|policy| policy.name == *classes.goals.resolve(&entry.policy))
-        && encryption::can_link(sealed.as_ref(), draft.key.as_ref());
-    let mut link = same_bytes.then(|| draft.clone());
-    if let Some(link) = &mut link {
-        link.protection.encryption.clone_from(sealed);
-    }
-    Ok(link)
+) -> Result<bool> {
+    let classes = call.gateway.storage_classes().await?;
+    // The policy of a multipart object does not depend on its size.
+    let size = source.parts.is_none().then_some(source.size);
+    let policy = classes.choose(draft.policy.as_ref().or(bucket.storage_policy()), size);
+    Ok(policy.is_some_and(|policy| policy.name == *classes.goals.resolve(&source.policy)))
 }
 
 /// A copy that has passed all checks.
@@ -145,10 +134,9 @@ struct CopyTask {
     bucket: S3Bucket,
     key: ObjectName,
     source: ResolvedObject,
-    /// The new version, if the data must be rewritten.
     draft: VersionDraft,
-    /// The new version, if it can be a hard link.
-    link: Option<VersionDraft>,
+    keeps_policy: bool,
+    /// The checksum algorithm that the request names.
     algorithm: Option<ChecksumAlgorithm>,
 }
 
@@ -161,7 +149,7 @@ struct CopyResult {
 }
 
 impl CopyTask {
-    async fn run(mut self) -> Result<(HeaderMap, String)> {
+    async fn run(self) -> Result<(HeaderMap, String)> {
         let CopyResult { id, modified, etag, checksum: sum } = match self.link().await? {
             Some(linked) => linked,
             None => self.write().await?,
@@ -174,30 +162,31 @@ impl CopyTask {
         let mut xml = XmlWriter::new("CopyObjectResult");
         xml.text("LastModified", time::iso(time::seconds(modified)));
         xml.text("ETag", fields::quoted(&etag));
-        fields::write_checksum(&mut xml, sum.as_ref(), None);
+        let parts = self.source.object.entry.parts.map(|parts| parts.count);
+        fields::write_checksum(&mut xml, sum.as_ref(), parts);
         xml.optional("ChecksumType", sum.as_ref().map(checksum::kind));
         Ok((headers, xml.finish()))
     }
 
-    async fn link(&mut self) -> Result<Option<CopyResult>> {
-        let Some(draft) = self.link.take() else { return Ok(None) };
-        let Self { access, bucket, key, source: resolved, .. } = self;
-        let (address, entry) = (bucket.address(key, Which::Current), &resolved.object.entry);
-        let linked =
-            write::link(access, &bucket.container, address, (&resolved.full_name, entry), draft)
-                .await?;
-        let (etag, sum) = (response::etag(entry), entry.checksum.clone());
-        Ok(linked.map(|linked| CopyResult {
+    async fn link(&self) -> Result<Option<CopyResult>> {
+        if !self.keeps_policy {
+            return Ok(None);
+        }
+        let Self { access, bucket, key, source, algorithm, .. } = self;
+        let (address, draft) = (bucket.address(key, Which::Current), self.draft.clone());
+        let linked = link::object(access, &bucket.container, address, source, draft, *algorithm);
+        Ok(linked.await?.map(|linked| CopyResult {
             id: linked.id,
             modified: linked.time,
-            etag,
-            checksum: sum,
+            etag: linked.md5.map_or_else(|| response::etag(&source.object.entry), hex::encode),
+            checksum: linked.checksum,
         }))
     }
 
     async fn write(&self) -> Result<CopyResult> {
         let Self { access, bucket, key, source: ResolvedObject { data, .. }, .. } = self;
-        let algorithm = self.algorithm.unwrap_or(checksum::DEFAULT);
+        let source_algorithm = fields::checksum_of(&self.source).map(|sum| sum.algorithm);
+        let algorithm = self.algorithm.or(source_algorithm).unwrap_or(checksum::DEFAULT);
         let UploadInput { source, length, verify, checksums: sums } =
             UploadInput::of_range(data, 0..data.size, algorithm)?;
         let (address, draft) = (bucket.address(key, Which::Current), self.draft.clone());

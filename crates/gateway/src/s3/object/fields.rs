@@ -5,7 +5,7 @@ use crate::{
     objects::reader::{DataKind, ResolvedObject},
     s3::{bucket_lookup::S3Bucket, response},
 };
-use client::{Checksum, ObjectName, Tags, types::VersionId};
+use client::{Checksum, ObjectName, Part, Tags, types::VersionId};
 use http::HeaderMap;
 use s3::{checksum, xml::XmlWriter};
 
@@ -35,6 +35,12 @@ pub fn version_id(resolved: &ResolvedObject) -> Option<VersionId> {
 /// The object's checksum. `None` for a manifest, whose checksum does not cover the data.
 pub fn checksum_of(resolved: &ResolvedObject) -> Option<&Checksum> {
     resolved.object.entry.checksum.as_ref().filter(|_| resolved.is_plain())
+}
+
+/// The checksum of one of the object's parts. `None` if a copy has given the object another algorithm.
+pub fn checksum_of_part<'a>(resolved: &ResolvedObject, part: &'a Part) -> Option<&'a Checksum> {
+    let whole = checksum_of(resolved);
+    part.checksum.as_ref().filter(|sum| whole.is_none_or(|whole| whole.algorithm == sum.algorithm))
 }
 
 /// Sets the version ID header after a read or delete, even if the ID is `null`.

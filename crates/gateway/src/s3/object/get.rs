@@ -225,8 +225,8 @@ fn apply_overrides(headers: &mut HeaderMap, call: &S3Call) -> Result<()> {
 fn set_checksum(headers: &mut HeaderMap, resolved: &ResolvedObject, part: Option<Part>) {
     let Some(object_checksum) = fields::checksum_of(resolved) else { return };
     fields::set_checksum_type(headers, object_checksum);
-    match part.map(|part| part.checksum) {
-        Some(Some(part_checksum)) => fields::set_checksum(headers, &part_checksum, None),
+    match part.as_ref().map(|part| fields::checksum_of_part(resolved, part)) {
+        Some(Some(part_checksum)) => fields::set_checksum(headers, part_checksum, None),
         Some(None) => {}
         None => fields::set_checksum(
             headers,
