@@ -146,8 +146,7 @@ fn errors_distinguish_a_frozen_container_from_a_non_empty_one() {
     let scene = Scene::new();
     let (_server, store, _) = start(&scene);
     let credentials = Credentials::read(&store.credentials).unwrap();
-    let builder = Client::builder().credentials(&credentials).md5(true);
-    let client = builder.build().unwrap();
+    let client = Client::builder().credentials(&credentials).build().unwrap();
     let (account, container, object) = names("c", "o");
     let in_container = client.container(&account, &container);
     scene.run(async {
@@ -158,7 +157,7 @@ fn errors_distinguish_a_frozen_container_from_a_non_empty_one() {
         );
         in_container.create_container().versioning(Versioning::Unlimited).await.unwrap();
         let first = in_container.put_object(&object, "").await.unwrap();
-        assert_eq!(first.etag(), "d41d8cd98f00b204e9800998ecf8427e", "an MD5 is computed");
+        assert_eq!(first.etag(), "d41d8cd98f00b204e9800998ecf8427e", "an MD5 is computed by default");
         let second = in_container.put_object(&object, "x").await.unwrap();
         let method = in_container.show_object(&object).await.unwrap().method;
         assert_eq!(method, in_container.locate_object(&object).await.unwrap().object.method);

@@ -44,7 +44,7 @@ impl Client {
             deadline: DEFAULT_DEADLINE,
             memory: None,
             hashers: None,
-            md5: false,
+            md5: true,
             autocreate: false,
         }
     }
@@ -353,7 +353,8 @@ impl ClientBuilder {
     }
 
     /// Whether uploads compute an MD5 and use it as the ETag; [`PutObject::md5`](crate::PutObject::md5) overrides
-    /// this. Enable it if the application compares ETags with those of OpenIO or Swift.
+    /// this. On by default. `false` saves CPU time, but clients of S3 and Swift then cannot verify a download by the
+    /// ETag.
     pub fn md5(mut self, md5: bool) -> Self {
         self.md5 = md5;
         self
