@@ -114,8 +114,8 @@ pub struct DetailsQuery {
 pub struct DetailsPage {
     /// The versions and delete markers, in the order of their positions.
     pub versions: Vec<VersionDetails>,
-    /// The queued and failed names in the page's range, in order, also those without versions. Empty if the query has
-    /// names.
+    /// The queued and failed names in the page's range, in order, also those without versions. If a job's query
+    /// has names, only those that it must not send yet, because their objects' new names go first.
     pub queued: Vec<ObjectName>,
     /// The last position that the page covers, and `after` for the next page. `None` if the page covers all the rest.
     pub next: Option<VersionPosition>,

@@ -141,6 +141,21 @@ impl Source {
         Ok(self.replication.details(&query).await?)
     }
 
+    /// As [`Self::details`], for the name that is being sent. Fails while the name waits for its object's new name. The
+    /// queue does not count that failure if the rename is newer than `change`.
+    pub async fn details_to_send(
+        &self,
+        change: &Change,
+        query: DetailsQuery,
+    ) -> Result<DetailsPage, SendError> {
+        let page = self.details(query).await?;
+        if page.queued.is_empty() {
+            return Ok(page);
+        }
+        let waits = || ReplicationFailure::new(FailureReason::Other, "waits for its new name");
+        Err(SendError::Failed(change.failure.clone().unwrap_or_else(waits)))
+    }
+
     /// The container's stored bytes.
     pub fn stored_data(&self) -> StoredData<'_> {
         let Self { gateway, client, account, container, .. } = self;

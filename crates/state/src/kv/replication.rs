@@ -3,6 +3,7 @@
 pub(crate) mod alias;
 pub(crate) mod peers;
 pub(crate) mod queue;
+pub(crate) mod renames;
 pub(crate) mod replica;
 pub(crate) mod source;
 

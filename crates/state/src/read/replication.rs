@@ -22,6 +22,7 @@ use crate::{
         replication::{
             alias as aliases, generation, identity,
             queue::{self, ChangePointer, Queue},
+            renames,
             replica::{self as replica_records, ReplicaRecord},
             source::{self, SourceRecord},
         },
@@ -33,6 +34,7 @@ use model::{
     ReplicationState, ReplicationStatus, Version, VersionPosition,
 };
 use status::source_status;
+use std::collections::BTreeSet;
 
 /// Maximum number of queued names that one read returns.
 const MAX_CHANGES: usize = 1000;
@@ -99,7 +101,8 @@ fn records_after(view: &dyn Read, kind: RecordKind, after: Option<ContainerId>) 
     kv::between(view, &from, &all)
 }
 
-/// A page of a source's pending or failed names, the oldest first.
+/// A page of a source's pending or failed names, the oldest first. In place of a pending name that waits for another, the
+/// job gets that one, so its page may be shorter.
 pub fn changes(
     view: &dyn Read,
     id: &ContainerId,
@@ -116,9 +119,18 @@ pub fn changes(
     let record = source::read(view, id)?.filter(|record| record.initial().is_none());
     let is_rest_known = |since| record.as_ref().is_some_and(|record| since > record.unproven);
     let after = query.after.clone().map(|(since, name)| (LogTime::from_micros(since), name));
+    let is_to_send = query.holder.is_some() && !query.failed;
+    let mut listed = BTreeSet::new();
     let mut changes = Vec::new();
-    for (since, name) in queue.entries(view, (id, query.failed), after.as_ref(), limit)? {
+    for (_, mut name) in queue.entries(view, (id, query.failed), after.as_ref(), limit)? {
+        if is_to_send && let Some(first) = renames::first_to_send(view, id, &name)? {
+            name = first;
+        }
+        if !listed.insert(name.clone()) {
+            continue;
+        }
         let pointer: ChangePointer = kv::required(view, &queue::pointer_key(id, &name))?;
+        let since = pointer.since;
         let mut change = Change::new(name, since.as_micros(), pointer.stamp, read_at.as_micros());
         change.sent = pointer.sent;
         change.failure = pointer.failure;

@@ -3,6 +3,7 @@
 mod details;
 mod healing;
 mod queues;
+mod renames;
 mod replicas;
 mod rollbacks;
 mod sessions;

@@ -64,7 +64,8 @@ impl<'a> ObjectCopy<'a> {
     pub async fn run(mut self, with_history: Option<bool>) -> Result<(), SendError> {
         use FailureReason::{Rejected, Unreadable, Unsupported};
         let query = DetailsQuery { current: true, ..self.query(None) };
-        let current = self.source.details(query).await?.versions.pop().map(|details| details.entry);
+        let mut page = self.source.details_to_send(self.change, query).await?;
+        let current = page.versions.pop().map(|details| details.entry);
         let is_deleted = current.as_ref().is_none_or(|entry| entry.marker);
         if is_ambiguous(self.change.name.as_str()) {
             let text = "the name begins with a slash or has a segment . or .., so the target might overwrite \

@@ -10,8 +10,8 @@ use futures::{
     stream::{self, BoxStream},
 };
 use model::{
-    Change, ContentId, DetailsPage, DetailsQuery, FailureReason, MAX_STEP_NAMES, ObjectName,
-    Timeline, Version, VersionDetails, VersionPosition,
+    Change, ContentId, DetailsPage, DetailsQuery, FailureReason, MAX_STEP_NAMES, Timeline, Version,
+    VersionDetails, VersionPosition,
 };
 use replication::{Action, Entry, Page, Planner};
 
@@ -77,8 +77,10 @@ async fn send_together(
         let truncated = versions.len() > limit as usize;
         let planned = plan(writer.source, &mut planner, versions, truncated, stored);
         let is_small = planner.is_done_down_to(*lowest) && !planned.iter().any(Step::is_large);
-        batched.push(is_small.then_some(name));
-        if is_small {
+        // A name that waits for another gets its outcome alone.
+        let is_batched = is_small && !page.queued.contains(name);
+        batched.push(is_batched.then_some(name));
+        if is_batched {
             timelines.extend(timelines_to_send(versions, &planned));
             steps.extend(planned);
         }
@@ -125,12 +127,12 @@ async fn send_alone(writer: ReplicaWriter<'_>, change: &Change) -> Result<(), Se
     let mut failures = Failures::default();
     while !planner.is_done_down_to(change.lowest) && !failures.has_stopped(name) {
         let below = planner.below();
-        let page = versions_of(source, name, below, false, limit).await?;
+        let page = versions_of(source, change, below, false, limit).await?;
         let has_current =
             planner.has_current() || page.versions.iter().any(|details| details.entry.latest);
         // The current version may have moved to a page that is already done. The replica must not lose its own then.
         let seems_deleted = below.is_some() && page.next.is_none() && !has_current;
-        if seems_deleted && !versions_of(source, name, None, true, 0).await?.versions.is_empty() {
+        if seems_deleted && !versions_of(source, change, None, true, 0).await?.versions.is_empty() {
             return Err(SendError::failed(FailureReason::Other, "the current version changed"));
         }
         let mut stored = session.versions(vec![(name.clone(), below)], limit).await?;
@@ -149,11 +151,12 @@ async fn send_alone(writer: ReplicaWriter<'_>, change: &Change) -> Result<(), Se
 /// A page of a name's versions, or with its `current` one. It is empty only if it is the last.
 async fn versions_of(
     source: &Source,
-    name: &ObjectName,
+    change: &Change,
     below: Option<Version>,
     current: bool,
     limit: u32,
-) -> Result<DetailsPage, JobError> {
+) -> Result<DetailsPage, SendError> {
+    let name = &change.name;
     let mut after = below.map(|version| VersionPosition { name: name.clone(), version });
     loop {
         let query = DetailsQuery {
@@ -163,7 +166,7 @@ async fn versions_of(
             limit,
             ..DetailsQuery::default()
         };
-        let page = source.details(query).await?;
+        let page = source.details_to_send(change, query).await?;
         if !page.versions.is_empty() || page.next.is_none() {
             return Ok(page);
         }

@@ -1,6 +1,7 @@
 //! The queue of a source's changed names. Each name has a pointer, and an entry in one of two lists that are ordered by
 //! time: the pending names and the failed ones. Only [`Queue`] changes these records, so they agree with its counts.
 
+use super::renames::Renames;
 use crate::{
     Fatal, LogTime, codec,
     kv::{self, IndexEntry, Record, RecordKey, RecordKind, key::KeyParser, malformed_key},
@@ -24,13 +25,19 @@ pub(crate) struct ChangePointer {
     /// The lowest version that has changed since the name was queued; `None` if any may differ. Added in format 3.
     #[serde(skip)]
     pub(crate) lowest: Option<Version>,
+    /// Added in format 4.
+    #[serde(skip)]
+    pub(crate) renames: Renames,
 }
 
 impl Record for ChangePointer {
-    const FORMAT: u8 = 3;
+    const FORMAT: u8 = 4;
 
     fn encode(&self) -> codec::Encoded {
         match (self.changed, self.lowest) {
+            (Some(changed), lowest) if self.renames != Renames::default() => {
+                codec::in_format(4, &(self, changed, lowest, &self.renames))
+            }
             (Some(changed), Some(lowest)) => codec::in_format(3, &(self, changed, lowest)),
             (Some(changed), None) => codec::in_format(2, &(self, changed)),
             (None, _) => codec::in_format(1, self),
@@ -46,8 +53,13 @@ impl Record for ChangePointer {
         if format == 2 {
             return Ok(rest);
         }
-        let (lowest, rest) = postcard::take_from_bytes(rest)?;
-        self.lowest = Some(lowest);
+        if format == 3 {
+            let (lowest, rest) = postcard::take_from_bytes(rest)?;
+            self.lowest = Some(lowest);
+            return Ok(rest);
+        }
+        let ((lowest, renames), rest) = postcard::take_from_bytes(rest)?;
+        (self.lowest, self.renames) = (lowest, renames);
         Ok(rest)
     }
 }
@@ -184,7 +196,8 @@ pub(crate) fn push(
         // `None` sorts first.
         lowest = lowest.min(before.lowest);
     }
-    let after = ChangePointer { since, stamp, sent, failure: None, changed, lowest };
+    let renames = before.as_ref().map(|before| before.renames.clone()).unwrap_or_default();
+    let after = ChangePointer { since, stamp, sent, failure: None, changed, lowest, renames };
     if before.as_ref().is_some_and(|before| before.failure.is_none()) {
         return kv::put(txn, pointer_key(id, name), &after);
     }

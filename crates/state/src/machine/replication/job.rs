@@ -21,6 +21,7 @@ use crate::{
         replication::{
             peers,
             queue::Queue,
+            renames,
             source::{self, SourceRecord},
         },
     },
@@ -239,7 +240,11 @@ fn settle(
         if read_at < record.reset {
             continue;
         }
-        let Some(mut change) = queue.take(&mut cx.txn, (id, &outcome.name))? else { continue };
+        let at = (id, &outcome.name);
+        if outcome.failure.is_none() {
+            renames::note_sent(&mut cx.txn, &mut queue, at, outcome.stamp)?;
+        }
+        let Some(mut change) = queue.take(&mut cx.txn, at)? else { continue };
         let has_changed_again = change.stamp != outcome.stamp;
         match &outcome.failure {
             None if has_changed_again => {
@@ -257,7 +262,10 @@ fn settle(
             }
         }
         change.sent = outcome.sent;
-        queue.insert(&mut cx.txn, (id, &outcome.name), &change)?;
+        queue.insert(&mut cx.txn, at, &change)?;
+        if let Some(failure) = &change.failure {
+            renames::note_failure(&mut cx.txn, &mut queue, at, failure)?;
+        }
     }
     queue.save(&mut cx.txn, id)
 }

@@ -12,7 +12,7 @@ use crate::{
         },
         packs::inline,
         properties,
-        replication::{queue, replica, source},
+        replication::{queue, renames, replica, source},
     },
     read::{
         cursor::key_after,
@@ -69,6 +69,9 @@ pub fn version_details(
     } else {
         let sorted_names = BTreeSet::from_iter(&query.names);
         for name in sorted_names {
+            if query.job.is_some() && renames::first_to_send(view, id, name)?.is_some() {
+                builder.page.queued.push(name.clone());
+            }
             builder.scan(version::versions(id, name.as_str()))?;
             if builder.page.next.is_some() {
                 break;
