@@ -11,6 +11,7 @@ use crate::{
         object::{ObjectContext, list},
     },
 };
+use client::Error;
 
 pub async fn run(context: &ObjectContext, args: &LsArgs) -> anyhow::Result<()> {
     let Some(url) = args.url.as_deref().filter(|url| *url != SCHEME) else {
@@ -26,39 +27,49 @@ async fn list_objects(
     url: &ObjectUrl,
     args: &LsArgs,
 ) -> anyhow::Result<()> {
-    let list = ListArgs {
-        prefix: Some(prefix(context, url, args.versions).await?.into()),
-        delimiter: (!args.recursive).then(|| "/".into()),
-        ..ListArgs::default()
-    };
-    let args = ObjectListArgs {
-        container: url.bucket.as_str().into(),
-        list,
-        versions: args.versions,
-        ..ObjectListArgs::default()
-    };
-    list::run(context, &args).await
+    for names in ranges(context, url, args.versions).await? {
+        let args = ObjectListArgs {
+            container: url.bucket.as_str().into(),
+            list: ListArgs { delimiter: (!args.recursive).then(|| "/".into()), ..names },
+            versions: args.versions,
+            ..ObjectListArgs::default()
+        };
+        list::run(context, &args).await?;
+    }
+    Ok(())
 }
 
-/// The folder of the URL's name. If there is none, or an object has that name too, the key itself is the prefix.
-async fn prefix(
+/// What to list: the object and the folder that have the URL's name, or else the names that begin with it.
+async fn ranges(
     context: &ObjectContext,
     url: &ObjectUrl,
     versions: bool,
-) -> anyhow::Result<String> {
+) -> anyhow::Result<Vec<ListArgs>> {
+    let with_prefix =
+        |url: &ObjectUrl| ListArgs { prefix: Some(url.key.as_str().into()), ..ListArgs::default() };
     if url.key.is_empty() {
-        return Ok(String::new());
+        return Ok(vec![with_prefix(url)]);
     }
     let first_name = |url| folder::first_name(folder::listing(context, url).versions(versions));
     let as_folder = url.to_folder();
-    // A policy may allow only the listing of the folder, so this error counts only if there is no folder.
+    // A policy may allow only one of the two listings, so an error counts only if the other finds nothing.
     let first = first_name(url).await;
-    let is_object = matches!(&first, Ok(Some(name)) if name.as_str() == url.key);
-    if !is_object && !url.is_folder() && first_name(&as_folder).await?.is_some() {
-        return Ok(as_folder.key.clone());
+    let mut ranges = Vec::new();
+    if !url.is_folder() {
+        if matches!(&first, Ok(Some(name)) if name.as_str() == url.key) {
+            let next_name = format!("{}\0", url.key);
+            ranges.push(ListArgs { end_marker: Some(next_name.into()), ..with_prefix(url) });
+        }
+        match first_name(&as_folder).await {
+            Ok(Some(_)) => ranges.push(with_prefix(&as_folder)),
+            Ok(None) => {}
+            Err(Error::Denied(_)) if !ranges.is_empty() => {}
+            Err(error) => return Err(error.into()),
+        }
     }
-    match first? {
-        Some(_) => Ok(url.key.clone()),
-        None => Err(folder::nothing_matches(url)),
+    if ranges.is_empty() {
+        first?.ok_or_else(|| folder::nothing_matches(url))?;
+        ranges.push(with_prefix(url));
     }
+    Ok(ranges)
 }
