@@ -6,6 +6,7 @@
 //! | Job | Start with |
 //! |---|---|
 //! | Users, access keys, rights | [`Users`], [`AccessKeys`], [`Iam`] |
+//! | Share an object by a URL | [`ShareLinks`] |
 //! | Replicate a container | [`Replication`] |
 //! | Find, check and repair an object's chunks | [`PlaceOfObject`], [`RepairObject`] |
 //! | Bucket names; lifecycle and event jobs | [`Buckets`], [`Jobs`] |
@@ -15,6 +16,7 @@ pub use crate::{
         bucket::Buckets,
         locate::{LocateObject, Located, LocatedChunk, PlaceOfObject, Placed},
         repair::{ChunkCheck, RepairObject, Repaired},
+        share::{NewShareLink, ShareLinks},
     },
     management::{
         access_check::{AccessAnswer, AccessQuestion},

@@ -44,11 +44,6 @@ impl ConsoleUser {
         }))
     }
 
-    /// The user or IAM role whose rights the login has.
-    pub fn principal(&self) -> IdentityName {
-        principal_of(&self.name, self.session.as_ref())
-    }
-
     /// The caller with its present policies; fails after a revocation. Requests that handle many files call this for
     /// each.
     pub async fn current(&self, gateway: &Gateway) -> Result<S3Caller, Error> {

@@ -17,9 +17,10 @@ use http::{HeaderMap, Uri};
 use model::{Action, DEFAULT_ACCOUNT, Right};
 use operator::{ClientExt, Cluster};
 use s3::{
-    access::{AccessRequest, ConditionContext, ServiceRequest, decide_not_denied},
+    access::{AccessRequest, ConditionContext, ServiceRequest, decide, decide_not_denied},
     settings::{BucketSettings, ObjectOwnership, PublicAccess, S3BucketConfig},
 };
+use serde::de::DeserializeOwned;
 use std::{fmt::Display, ops::Deref, str::FromStr, sync::Arc, time::Duration};
 use transport::{AccountTag, Cache, Claims, Delegation};
 
@@ -78,6 +79,13 @@ impl ConsoleRequest {
     /// Parses a required parameter.
     pub fn required<T: FromStr<Err: Display>>(&self, name: &str) -> Result<T> {
         self.optional(name)?.ok_or_else(|| ConsoleError::invalid("a value is required").at(name))
+    }
+
+    /// Parses an optional parameter in which a page has passed on its state as JSON.
+    pub fn json<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>> {
+        let malformed = |_| ConsoleError::invalid("the form is malformed: start again");
+        let text = self.query.non_empty(name);
+        text.map(|text| serde_json::from_str(text).map_err(malformed)).transpose()
     }
 
     /// Writes a rejection to the audit log, and returns its error. An event without an action is about the console.
@@ -182,6 +190,17 @@ impl UserRequest {
         self.user.role.reach() >= right
     }
 
+    /// Whether the user may write to some bucket. Policies can only be asked once the bucket is known.
+    pub fn may_write_somewhere(&self) -> bool {
+        self.may(Right::Write) || self.user.caller.has_policies()
+    }
+
+    /// Whether the user may list an account's buckets. A policy may allow single buckets without that.
+    pub fn may_list_buckets(&self, account: &AccountName) -> bool {
+        let listing = AccessRequest::new(self.context(), Action::ListAllMyBuckets, account, None);
+        decide(&listing, &BucketSettings::default()).is_ok()
+    }
+
     /// Rejects a user whose role lacks a right.
     pub fn require(&self, right: Right) -> Result<()> {
         let ConsoleUser { name, role, .. } = &self.user;
@@ -196,8 +215,13 @@ impl UserRequest {
 
     /// Whether the user may see the cluster's report.
     pub fn may_see_cluster(&self) -> bool {
-        let is_allowed = |action| decide_not_denied(&self.service_request(action)).is_ok();
+        let is_allowed = |action| self.is_not_denied(action);
         self.may(Right::Cluster) && REPORT_ACTIONS.into_iter().all(is_allowed)
+    }
+
+    /// Whether no policy of the user denies an action that concerns no bucket.
+    pub fn is_not_denied(&self, action: Action) -> bool {
+        decide_not_denied(&self.service_request(action)).is_ok()
     }
 
     fn service_request<'a>(&'a self, action: Action) -> ServiceRequest<'a> {

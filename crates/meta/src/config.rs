@@ -25,6 +25,8 @@ pub struct Config {
     pub step_interval: Duration,
     /// The settings that a new host receives in exchange for its join token, in TOML.
     pub shared_settings: String,
+    /// The URL of the S3 API that this process serves, for share links.
+    pub s3_url: Option<String>,
     /// After a restore: how long the previous metadata nodes must be silent before chunk servers accept control
     /// requests from this node.
     pub takeover_after: Duration,
@@ -113,6 +115,7 @@ impl Config {
             set: None,
             step_interval: Duration::from_secs(1),
             shared_settings: String::new(),
+            s3_url: None,
             takeover_after: Duration::from_secs(10 * 60),
             address,
             partitions: Self::DEFAULT_PARTITIONS,

@@ -16,9 +16,12 @@ pub use built_in::{BUILT_IN_POLICIES, built_in_policy};
 pub use console::{ConsoleLogin, ShareLink};
 pub use name::{AccountNumber, IdentityKind, IdentityName};
 
-use crate::{AccessKeyId, Role, Suspension, User, UserName};
+use crate::{AccessKey, AccessKeyId, Role, Suspension, User, UserName};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 /// A user's rights, a group, an IAM role, a named policy or an OIDC provider. Fields of other kinds stay empty.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -294,13 +297,43 @@ const PARENT_SECRET_CLAIM: &str = "cairn parent secret";
 const SHARE_LINK_CLAIM: &str = "cairn share link";
 
 impl Session {
+    /// A session with all rights of an identity, which names itself as the subject. Times are seconds since 1970.
+    pub fn new(
+        identity: &Identity,
+        cluster_generation: u64,
+        name: &str,
+        valid: Range<u64>,
+    ) -> Self {
+        Self {
+            principal: identity.name.clone(),
+            identity_id: identity.id,
+            session_generation: identity.session_generation,
+            cluster_generation,
+            parent_key: None,
+            parent_generation: 0,
+            name: name.to_owned(),
+            subject: identity.name.to_string(),
+            issuer: None,
+            claims: BTreeMap::new(),
+            policy: None,
+            issued: valid.start,
+            expires: valid.end,
+        }
+    }
+
     /// The fingerprint of the secret that [`Self::parent_key`] had when it requested the session.
     pub fn parent_secret(&self) -> Option<&str> {
         self.claims.get(PARENT_SECRET_CLAIM)?.first().map(String::as_str)
     }
 
-    /// Makes the session end when its parent key gets another secret.
-    pub fn set_parent_secret(&mut self, fingerprint: &str) {
+    /// Makes the session end with the access key of `user` that has requested it, and when that key gets a secret with
+    /// another fingerprint.
+    pub fn set_parent(&mut self, key: &AccessKey, fingerprint: &str, user: &Identity) {
+        self.expires = self.expires.min(key.expires.unwrap_or(u64::MAX));
+        self.parent_key = Some(key.id.clone());
+        self.parent_generation = user.session_generation;
+        // A session that seems older than its key is invalid.
+        self.issued = self.issued.max(key.created / 1_000_000);
         self.claims.insert(PARENT_SECRET_CLAIM.to_owned(), vec![fingerprint.to_owned()]);
     }
 

@@ -45,6 +45,7 @@ const OPEN_TO_ACCESS_KEYS: &str = "GetMap ShowAccount ListContainers \
     CreateContainer ShowContainer UpdateContainer LockContainer DeleteContainer DeleteEmptyContainer \
     ListObjects ResolveContent LookUpAliases PurgeContainer FlushContainer \
     ShowObject ShowRevision Locate LocateRevision LocateParts KeepContent ReportDamage GetDataKey \
+    CreateShareLink ListShareLinks EndShareLink \
     Prepare StagePage Commit StoreObject StoreSmall Abort GenerateDataKey \
     CreateUpload StorePart CompleteUpload AbortUpload ListParts ListUploads \
     UpdateObject DescribeObject LockObject TruncateObject \
@@ -145,7 +146,8 @@ mod tests {
         let open = Vec::from_iter(Rpc::all().filter(|rpc| rpc.is_open_to_access_keys()));
         assert_eq!(open.len(), OPEN_TO_ACCESS_KEYS.split_whitespace().count());
         for rpc in open {
-            assert!(rpc.is_open_to_policies() || rpc.name == "GetMap", "{}", rpc.name);
+            let needs_no_right = ["GetMap", "ListShareLinks", "EndShareLink"].contains(&rpc.name);
+            assert!(rpc.is_open_to_policies() || needs_no_right, "{}", rpc.name);
             assert!(!matches!(rpc.effect, Effect::Rights | Effect::Login), "{}", rpc.name);
         }
     }

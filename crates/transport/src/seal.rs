@@ -3,7 +3,7 @@
 //! A key derived from the cluster secret seals the random *master key*. The master key seals secret access
 //! keys and the data keys of objects, so rotating the cluster secret changes one record.
 
-use model::{AccessKeyId, Error, ErrorKind, Sealed, SecretKey, Subject, UserName};
+use model::{AccessKey, AccessKeyId, Error, ErrorKind, Sealed, SecretKey, Subject, UserName};
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
 use std::fmt;
 
@@ -89,6 +89,15 @@ impl SealingKey {
         sealed: &Sealed,
     ) -> Option<SecretKey> {
         String::from_utf8(self.open(&context_of(id, user), sealed)?).ok()?.parse().ok()
+    }
+
+    /// A text that changes when an access key gets another secret, or is created again. Without this master key, it is
+    /// no help in guessing the secret.
+    pub fn fingerprint(&self, key: &AccessKey, secret: &SecretKey) -> String {
+        let mut hasher = blake3::Hasher::new_derive_key("cairn fingerprint of a secret key v1");
+        hasher.update(self.reveal()).update(blake3::hash(secret.reveal().as_bytes()).as_bytes());
+        hasher.update(&key.created.to_be_bytes());
+        hex::encode(&hasher.finalize().as_bytes()[..12])
     }
 
     fn cipher(&self) -> Option<LessSafeKey> {

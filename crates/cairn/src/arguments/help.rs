@@ -6,7 +6,7 @@ const MIN_WRAPPED_LINE_LEN: usize = 80;
 
 /// The headings of `cairn --help`, with their commands.
 pub(super) const GROUPS: [(&str, &[&str]); 8] = [
-    ("Files", &["ls", "cp", "mv", "rm", "find"]),
+    ("Files", &["ls", "cp", "mv", "rm", "find", "share"]),
     ("Check", &["status"]),
     ("Run", &["server", "meta", "chunk", "gateway", "ready"]),
     ("Data", &["bucket", "object", "account", "storage-policy", "import", "replication", "remote"]),

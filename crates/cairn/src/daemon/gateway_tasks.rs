@@ -105,6 +105,9 @@ impl GatewayTasks {
         swift_flag: &str,
         settings: Config,
     ) -> anyhow::Result<Self> {
+        for reason in settings.s3.default_cors.iter().flat_map(|cors| cors.unmatchable_values()) {
+            tracing::warn!("--s3-cors-origin (cors_origins): {reason}");
+        }
         let (listeners, endpoints) = Default::default();
         let mut tasks = Self {
             settings,
@@ -191,6 +194,12 @@ impl GatewayTasks {
         }
         let scheme = if self.settings.tls.is_some() { "https" } else { "http" };
         Some(format!("{scheme}://127.0.0.1:{}", bound.port()))
+    }
+
+    /// The URL of S3 for share links; `None` if that API is turned off.
+    pub fn s3_link_url(&self) -> Option<String> {
+        let endpoint = self.endpoints.s3.as_deref()?;
+        Some(self.settings.s3.url_for_links().unwrap_or(endpoint).to_owned())
     }
 
     /// Whether every API is turned off.

@@ -208,7 +208,7 @@ pub async fn ensure_s3_key(client: &Client, file: &Path) -> bool {
 }
 
 /// Records URLs in the credentials file: the console's for `cairn console`, unless it is the default, and that of S3 for
-/// `cairn status`.
+/// `cairn status` and `cairn share`.
 pub fn save_urls(console_url: Option<String>, s3_url: Option<String>, file: &Path) {
     let Ok(existing) = Credentials::read(file) else { return };
     let updated = existing.with_console_url(unless_default(console_url)).with_s3_url(s3_url);

@@ -114,6 +114,7 @@ pub async fn run(
         let settings = ::meta::Config {
             audit: audit.log.clone(),
             older_callers: older_callers.clone(),
+            s3_url: gateway_tasks.s3_link_url(),
             ..settings
         };
         auto_upgrade::copy_before_upgrade(&settings, &config.local_volumes()).await?;
@@ -294,7 +295,7 @@ pub async fn run(
         if !has_file && config.metadata.join().is_empty() {
             crate::credentials::log_replacement(&file, &config, &address);
         }
-        operator::save_urls(gateway_tasks.console_link_url(), endpoints.s3.clone(), &file);
+        operator::save_urls(gateway_tasks.console_link_url(), gateway_tasks.s3_link_url(), &file);
         let apply = async |is_new| declared.apply(&client, &keys, &config.gateway, is_new).await;
         Box::pin(apply_declarations(&data, is_new_store, apply)).await?;
         OptionFuture::from(node.map(Node::await_first_copies)).await;

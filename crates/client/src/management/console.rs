@@ -1,15 +1,11 @@
-//! The console's logins and share links, for gateways.
+//! The console's logins, and the records of share links, for gateways.
 
 use crate::{
     Client, Error,
     rpc::metadata::{DIRECTORY, call},
 };
 use boxed::boxed;
-use model::{
-    AccessKey, AccessKeyId, IdentityName, Protocol, SecretKey,
-    iam::{ConsoleLogin, ShareLink},
-    level,
-};
+use model::{AccessKey, IdentityName, Protocol, SecretKey, iam::ConsoleLogin, level};
 use proto::v1::{self, iam_client::IamClient, users_client::UsersClient};
 use std::net::IpAddr;
 
@@ -61,41 +57,11 @@ impl Client {
         Ok(send!(self, Read, is_logged_out, request)?.is_logged_out)
     }
 
-    /// Stores a share link, which makes it work.
+    /// Whether a share link of a user or IAM role has not been ended. It may have expired.
     #[boxed]
-    pub async fn put_share_link(&self, link: &ShareLink) -> Result<(), Error> {
-        let request_id = self.inner.metadata.request_id();
-        let request = v1::PutShareLinkRequest { request_id, link: Some(link.clone().into()) };
-        send!(self, Write, put_share_link, request)?;
-        Ok(())
-    }
-
-    /// Ends a share link, if it exists.
-    #[boxed]
-    pub async fn delete_share_link(
-        &self,
-        principal: &IdentityName,
-        id: &AccessKeyId,
-    ) -> Result<(), Error> {
-        let request = v1::DeleteShareLinkRequest {
-            request_id: self.inner.metadata.request_id(),
-            principal: Some(principal.clone().into()),
-            id: id.to_string(),
-        };
-        send!(self, Write, delete_share_link, request)?;
-        Ok(())
-    }
-
-    /// The share links of a user or IAM role, or the one with an ID. They may have expired.
-    #[boxed]
-    pub async fn share_links(
-        &self,
-        principal: &IdentityName,
-        id: Option<&str>,
-    ) -> Result<Vec<ShareLink>, Error> {
+    pub async fn has_share_link(&self, principal: &IdentityName, id: &str) -> Result<bool, Error> {
         let principal = Some(principal.clone().into());
-        let request = v1::ListShareLinksRequest { principal, id: id.map(str::to_owned) };
-        let links = send!(self, Read, list_share_links, request)?.links;
-        Ok(links.into_iter().map(ShareLink::try_from).collect::<Result<_, _>>()?)
+        let request = v1::HasShareLinkRequest { principal, id: id.to_owned() };
+        Ok(send!(self, Read, has_share_link, request)?.exists)
     }
 }

@@ -186,7 +186,7 @@ impl Gateway {
             return Ok(true);
         }
         let start = cache.begin();
-        let exists = !self.client.share_links(principal, Some(id)).await?.is_empty();
+        let exists = self.client.has_share_link(principal, id).await?;
         if exists {
             cache.insert(start, key, AccountTag::of_account(principal.account.as_ref()));
         }

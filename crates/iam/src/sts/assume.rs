@@ -3,10 +3,7 @@
 use boxed::boxed;
 use gateway::{
     Gateway,
-    objects::{
-        cluster_access::ClusterAccess,
-        shared::{access_key::CachedAccessKey, oidc::OidcProvider},
-    },
+    objects::{cluster_access::ClusterAccess, shared::oidc::OidcProvider},
     s3::error::{Result, S3Error},
 };
 use model::{IdentityKind, IdentityName, Session};
@@ -18,7 +15,6 @@ use s3::{
     },
     sts::{SessionKey, TemporaryKey, VerifiedToken},
 };
-use std::collections::BTreeMap;
 
 /// The default length of a session, and the longest of a role that sets no maximum.
 pub const DEFAULT_SECONDS: u32 = 3600;
@@ -88,8 +84,9 @@ impl SessionRequest {
         if let Some(suspension) = user.identity.suspension {
             return Err(self.deny(suspension.reason()));
         }
-        let session = self.session(&principal, key.details.user.to_string(), context.now)?;
-        Ok(with_parent(session, &key, &user))
+        let mut session = self.session(&principal, key.details.user.to_string(), context.now)?;
+        session.set_parent(&key.details, &key.fingerprint, &user.identity);
+        Ok(session)
     }
 
     /// Starts a session of `role` for the holder of a token. Also returns the audience that was accepted.
@@ -166,45 +163,15 @@ impl SessionRequest {
                 format!("DurationSeconds exceeds the role's MaxSessionDuration of {longest}.");
             return Err(Code::ValidationError.because(message).into());
         }
-        Ok(Session {
-            principal: identity.name.clone(),
-            identity_id: identity.id,
-            session_generation: identity.session_generation,
-            cluster_generation: principal.cluster_generation,
-            parent_key: None,
-            parent_generation: 0,
-            name: self.name.clone(),
-            subject,
-            issuer: None,
-            claims: BTreeMap::new(),
-            policy: self.policy.clone(),
-            issued: now,
-            expires: now + u64::from(seconds),
-        })
+        let valid = now..now + u64::from(seconds);
+        let session = Session::new(identity, principal.cluster_generation, &self.name, valid);
+        Ok(Session { subject, policy: self.policy.clone(), ..session })
     }
 
     pub(super) fn deny(&mut self, reason: &str) -> S3Error {
         self.denial = Some(reason.to_owned());
         Code::AccessDenied.because(HIDDEN_CAUSE).into()
     }
-}
-
-/// Makes a session end with the access key of `user` that has requested it.
-pub fn with_parent(mut session: Session, key: &CachedAccessKey, user: &ParsedPrincipal) -> Session {
-    session.expires = session.expires.min(key.details.expires.unwrap_or(u64::MAX));
-    session.parent_key = Some(key.details.id.clone());
-    session.parent_generation = user.identity.session_generation;
-    // A session that seems older than its key is invalid.
-    session.issued = session.issued.max(s3::time::seconds(key.details.created));
-    session.set_parent_secret(&key.fingerprint);
-    session
-}
-
-/// A session that the console starts with the rights of a user.
-pub fn console_session(user: &ParsedPrincipal, now: u64, seconds: u64) -> Result<Session> {
-    let request = SessionRequest { name: "console".to_owned(), ..SessionRequest::default() };
-    let session = request.session(user, user.identity.name.to_string(), now)?;
-    Ok(Session { expires: now + seconds, ..session })
 }
 
 /// Creates credentials with which S3 clients use a session.

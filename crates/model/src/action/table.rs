@@ -172,7 +172,7 @@ actions! {
     // Cairn's own actions. Only a base role grants them, and a policy can only deny them.
     CairnChangePolicies "cairn:ChangePolicies" cairn(Object);
     CairnCheckChunks "cairn:CheckChunks" cairn(Object).native(Role(WRITER));
-    CairnCreateShareLink "cairn:CreateShareLink" cairn(Object).native(NoCall).console(FilteredFrom(Action::GetObject));
+    CairnCreateShareLink "cairn:CreateShareLink" cairn(Object).native(FilteredFrom(Action::GetObject));
     CairnShowPolicyChange "cairn:ShowPolicyChange" cairn(Object);
     CairnEventsDone "cairn:EventsDone" cairn(Bucket);
     CairnGetDocument "cairn:GetDocument" cairn(Bucket);
@@ -197,6 +197,7 @@ actions! {
     CairnDeleteUser "cairn:DeleteUser" cairn(Service);
     CairnDropLost "cairn:DropLost" cairn(Service);
     CairnDueJobs "cairn:DueJobs" cairn(Service);
+    CairnEndShareLink "cairn:EndShareLink" cairn(Service);
     CairnFindContainers "cairn:FindContainers" cairn(Service);
     CairnFinishRecovery "cairn:FinishRecovery" cairn(Service);
     CairnFlushAccount "cairn:FlushAccount" cairn(Service);
@@ -221,6 +222,7 @@ actions! {
     CairnListLostObjects "cairn:ListLostObjects" cairn(Service);
     CairnListNumberedAccounts "cairn:ListNumberedAccounts" cairn(Service);
     CairnListReplications "cairn:ListReplications" cairn(Service);
+    CairnListShareLinks "cairn:ListShareLinks" cairn(Service);
     CairnListSites "cairn:ListSites" cairn(Service);
     CairnListSuspendedAccounts "cairn:ListSuspendedAccounts" cairn(Service);
     CairnListUsers "cairn:ListUsers" cairn(Service);

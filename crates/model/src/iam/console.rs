@@ -15,7 +15,7 @@ pub struct ConsoleLogin {
     pub expires: u64,
 }
 
-/// A presigned URL that the console has made. It works only while this record exists.
+/// A presigned URL that the cluster has signed for a user. It works only while this record exists.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShareLink {
     /// The user or IAM role whose rights the link has.
@@ -32,6 +32,8 @@ pub struct ShareLink {
     pub object: ObjectName,
     /// The expiry, in seconds since 1970.
     pub expires: u64,
+    /// The access key with which the creator had logged in.
+    pub key: Option<AccessKeyId>,
 }
 
 impl ShareLink {

@@ -24,7 +24,7 @@ fn kind_to(kind: IdentityKind) -> i32 {
 convert!(IdentityName <=> v1::IdentityName { account, kind: (kind_from, kind_to), name });
 convert!(ConsoleLogin <=> v1::ConsoleLogin { principal: Required("principal"), id, expires });
 convert!(ShareLink <=> v1::ShareLink {
-    principal: Required("principal"), id, creator, account, container, object, expires,
+    principal: Required("principal"), id, creator, account, container, object, expires, key,
 });
 
 convert_non_exhaustive!(Limits::default() <=> v1::identity::Limits { requests, bytes, transfers });

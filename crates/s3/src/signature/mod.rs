@@ -9,6 +9,7 @@ mod framing;
 mod header;
 mod presigned;
 pub(crate) mod scope;
+pub mod share_link;
 #[cfg(test)]
 pub(crate) mod tests;
 mod verify;

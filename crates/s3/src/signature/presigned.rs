@@ -43,7 +43,7 @@ pub fn read(head: &Parts, query: &Query, now: u64) -> Result<UnverifiedSignature
 }
 
 /// A presigned URL for reading `path` at `origin`, valid for `lifetime` seconds from `now`. The path is already
-/// escaped, and `origin` is like `https://s3.example:9000`.
+/// escaped and may have a query, and `origin` is like `https://s3.example:9000`.
 ///
 /// # Errors
 /// Origin and path do not form a URL.
@@ -69,8 +69,9 @@ pub fn presign_session(
 ) -> Result<String> {
     let time = format_time(now);
     let credential = format!("{key}/{}/us-east-1/s3/aws4_request", &time[..8]);
+    let separator = if path.contains('?') { '&' } else { '?' };
     let mut url = format!(
-        "{origin}{path}?X-Amz-Algorithm={ALGORITHM}&X-Amz-Credential={}&X-Amz-Date={time}\
+        "{origin}{path}{separator}X-Amz-Algorithm={ALGORITHM}&X-Amz-Credential={}&X-Amz-Date={time}\
          &X-Amz-Expires={lifetime}&X-Amz-SignedHeaders=host",
         escape(&credential)
     );

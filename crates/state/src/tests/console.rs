@@ -31,6 +31,7 @@ fn put_link(user: &str, id: &str, expires: u64) -> Command {
         container: "c".parse().unwrap(),
         object: "o".parse().unwrap(),
         expires,
+        key: None,
     }))
 }
 

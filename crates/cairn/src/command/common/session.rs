@@ -77,7 +77,8 @@ pub fn credentials(access: &ConnectionArgs) -> anyhow::Result<Credentials> {
     Ok(stored)
 }
 
-fn stored_credentials(access: &ConnectionArgs) -> anyhow::Result<Credentials> {
+/// Like [`credentials`], but the password stays encrypted.
+pub fn stored_credentials(access: &ConnectionArgs) -> anyhow::Result<Credentials> {
     let Some(path) = &access.credentials else { return Ok(Credentials::from_env()?) };
     Credentials::read(path).map_err(|error| {
         let mut error = anyhow::Error::new(error);

@@ -23,10 +23,7 @@ impl CachedAccessKey {
     pub fn new(details: AccessKey, secret: SecretKey, master: &SealingKey) -> Self {
         let identity = IdentityName::of_user(&details.user);
         let secret_hash = blake3::hash(secret.reveal().as_bytes());
-        let mut hasher = blake3::Hasher::new_derive_key("cairn fingerprint of a secret key v1");
-        hasher.update(master.reveal()).update(secret_hash.as_bytes());
-        hasher.update(&details.created.to_be_bytes());
-        let fingerprint = hex::encode(&hasher.finalize().as_bytes()[..12]);
+        let fingerprint = master.fingerprint(&details, &secret);
         let verifier = SignatureVerifier::new(secret);
         Self { details, verifier, identity, fingerprint, secret_hash }
     }

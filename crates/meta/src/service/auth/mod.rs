@@ -23,6 +23,7 @@ pub(crate) mod properties;
 pub(crate) mod rights;
 mod rights_cache;
 mod service_needs;
+mod share_links;
 mod shared_secrets;
 mod supervisor;
 pub(super) mod suspensions;

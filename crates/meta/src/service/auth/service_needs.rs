@@ -78,6 +78,9 @@ pub(super) fn check_request(
     if has_policies && rpc.action.is_of(Service::Cairn) && !needs.has(rpc.action) {
         user.check_not_denied(rpc.action, None, "*")?;
     }
+    if needs.concerns_share_links {
+        return Ok(());
+    }
     if has_policies && message.is::<v1::SetAccountMirrorRequest>() {
         let text = "a mirror copies all objects and secret keys of an account, which no policy can \
                     limit: run this command as an operator without policies";

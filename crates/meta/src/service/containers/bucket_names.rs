@@ -104,6 +104,26 @@ impl Services {
         Ok(v1::ShowClaimResponse { claim: owner.map(Into::into) })
     }
 
+    /// Whether a container's name leads to it in S3, for a caller of the account `signer`. S3 looks in the signer's
+    /// account first, and then at the reservation.
+    pub(crate) async fn is_reached_by_name(
+        &self,
+        signer: &AccountName,
+        account: &AccountName,
+        bucket: &ContainerName,
+    ) -> Result<bool, RequestError> {
+        if signer == account {
+            return Ok(true);
+        }
+        if account.as_str() == SYSTEM_ACCOUNT || self.has_container(signer, bucket).await? {
+            return Ok(false);
+        }
+        // The reservation may have outlived the container of another account.
+        self.reserve_name(account, bucket).await;
+        let owner = self.confirmed_owner_of_name(bucket).await?;
+        Ok(owner.is_some_and(|owner| owner.account == *account))
+    }
+
     /// The stored reservation of a name, or else its oldest container.
     async fn owner_of_name(
         &self,

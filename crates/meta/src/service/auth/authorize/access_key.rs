@@ -70,6 +70,8 @@ impl BucketDecider<'_> {
     pub(super) fn check_is_of_s3(&self, need: &Need<'_>) -> Result<(), Error> {
         let feature = match need.action {
             _ if !self.has_access_key() => return Ok(()),
+            // The holder of a key can presign URLs.
+            Action::CairnCreateShareLink => return Ok(()),
             Action::GetBucketAcl | Action::PutBucketAcl => "a grant of Swift",
             _ if need.bucket.is_some() => "an archive of Swift",
             action if !action.is_of(Service::S3) => action.name(),

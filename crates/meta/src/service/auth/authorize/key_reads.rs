@@ -63,7 +63,7 @@ impl UserCall<'_> {
         let looks_up = match self.call.rpc.name {
             "GetDataKey" => which.number().is_none(),
             "ShowObject" | "ShowRevision" | "Locate" | "LocateRevision" => true,
-            "UpdateObject" | "DescribeObject" | "LockObject" => true,
+            "UpdateObject" | "DescribeObject" | "LockObject" | "CreateShareLink" => true,
             _ => false,
         };
         looks_up.then_some(name)
