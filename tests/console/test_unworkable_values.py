@@ -109,12 +109,27 @@ def test_a_quota_without_room_needs_a_confirmation(store, main, bucket, browser)
 def test_cors_values_must_be_able_to_match(s3, bucket, browser):
     rule = {"AllowedOrigin": "https://a.example", "AllowedMethod": "GET"}
     for wrong in ({"AllowedOrigin": "a.example"}, {"AllowedOrigin": "https://a.example:443"},
+                  {"AllowedOrigin": "htps://a.example"}, {"AllowedOrigin": "https://a.example:99999"},
                   {"AllowedHeader": "Content-Type:"}):
         assert "never matches" in refused(submit(browser, "cors", rule | wrong, 400))
     # A rule that S3 has accepted does not block the others.
     s3.put_bucket_cors(Bucket=bucket, CORSConfiguration={
         "CORSRules": [{"AllowedOrigins": ["a.example"], "AllowedMethods": ["GET"]}]})
     submit(browser, "cors", rule)
+
+
+def test_a_prefix_is_no_pattern_or_path(s3, bucket, browser):
+    def rule(prefix):
+        return {"Status": "Enabled", "Filter/Prefix": prefix, "Expiration/Days": "30"}
+
+    for prefix in ("logs/*", "/logs/", "./logs/", "logs/*.gz", f"s3://{bucket}/logs/"):
+        assert 'write "logs/"' in refused(submit(browser, "lifecycle", rule(prefix), 400))
+    # Some programs do store such names.
+    s3.put_object(Bucket=bucket, Key="/logs/a")
+    submit(browser, "lifecycle", rule("/logs/"), 200)
+    s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={
+        "Rules": [{"Status": "Enabled", "Filter": {"Prefix": "old/*"}, "Expiration": {"Days": 1}}]})
+    submit(browser, "lifecycle", rule("logs/"), 200)
 
 
 def test_a_disabled_kms_key_does_not_become_the_default(store, main, bucket, browser):
@@ -161,7 +176,8 @@ def test_an_error_names_the_field_by_its_label(browser, kind, fields, words):
 
 
 def test_apply_warns_of_the_same_values(store, main, bucket, browser, tmp_path: Path):
-    of_versions = {"Status": "Enabled", "Filter": {}, "NoncurrentVersionExpiration": {"NoncurrentDays": 3}}
+    of_versions = {"Status": "Enabled", "Filter": {"Prefix": "a/*"},
+                   "NoncurrentVersionExpiration": {"NoncurrentDays": 3}}
     rules = [*TRANSITION["Rules"], of_versions]
     (tmp_path / "lifecycle.json").write_text(json.dumps({"Rules": rules}))
     (tmp_path / "cors.json").write_text(json.dumps([{"AllowedOrigins": ["a.example"], "AllowedMethods": ["GET"]}]))
@@ -172,7 +188,8 @@ lifecycle_file = "lifecycle.json"
 cors_file = "cors.json"
 """)
     warnings = notes(store, "apply", "--plan", str(tmp_path / "store.toml")).splitlines()
-    expected = ["never matches", "no version will move", TOO_WIDE, "keeps no versions", "its quota is 2 objects"]
+    expected = ["never matches", "no version will move", "is no pattern", TOO_WIDE, "keeps no versions",
+                "its quota is 2 objects"]
     assert len(warnings) == len(expected), warnings
     for warning, words in zip(warnings, expected, strict=True):
         assert "store.toml:1" in warning and words in warning

@@ -7,7 +7,7 @@ use proc_macro2::{TokenStream, TokenTree};
 use std::path::Path;
 
 const TEXTS: &str = "address argument arn designator domain entry excerpt filter id item key meant name number \
-    operator origin path peer port prefix raw s sid text unknown url value";
+    operator origin path peer port prefix raw s sid suffix text unknown url value";
 
 const DURATIONS: &str = "CALL_TIMEOUT COPY_TIMEOUT QUEUE_TIMEOUT REQUEST_TIMEOUT STALL_TIMEOUT TIMEOUT \
     VERIFY_TIMEOUT after backoff deadline limit max min pause settle_time shutdown_timeout takeover_delay timeout wait";

@@ -45,7 +45,7 @@ pub use config::{
 pub use env::GatewayEnv;
 pub use model::{Clock, Random};
 pub use objects::{
-    bucket::{check_no_archive, unworkable_rules},
+    bucket::{check_no_archive, mistyped_prefix, rule_prefixes, unworkable_rules},
     gateway::Gateway,
     internal_metadata, resolve,
     shared::level::NotReadyError,

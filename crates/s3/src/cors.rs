@@ -126,6 +126,11 @@ impl DefaultCors {
         Ok(Self { rule })
     }
 
+    /// A sentence for each origin that has the right form, and yet never matches.
+    pub fn unmatchable_values(&self) -> Vec<String> {
+        self.rule.origins.iter().filter_map(|origin| unmatchable_origin(origin)).collect()
+    }
+
     /// The headers of the response to a preflight, which [`apply`](Self::apply) completes.
     pub fn preflight(&self, request: &HeaderMap) -> Result<HeaderMap> {
         check_preflight(request)?;
@@ -174,10 +179,26 @@ fn unmatchable_origin(origin: &str) -> Option<String> {
         || origin.to_ascii_lowercase().starts_with("http*");
     let advice = match without_default_port {
         Some(meant) => format!("browsers leave out the default port: write {meant:?}"),
-        None if has_origin_form => return None,
+        None if has_origin_form => mistyped_part(origin)?.to_owned(),
         None => "write * or https://HOST[:PORT], with the host in ASCII".to_owned(),
     };
     Some(format!("the origin {origin:?} never matches; {advice}"))
+}
+
+/// What is wrong with the scheme or the port of an origin. Apps and browser extensions have schemes of their own, so
+/// only one that resembles `http` or `https` counts as a mistake.
+fn mistyped_part(origin: &str) -> Option<&'static str> {
+    let origin = origin.to_ascii_lowercase();
+    let (scheme, host) = origin.split_once("://").unwrap_or(("*", &origin));
+    let is_right = ["http", "https"].contains(&scheme) || scheme.contains('*');
+    let is_near = |known| model::text::edit_distance(scheme, known) <= 2;
+    if !is_right && (scheme.is_empty() || is_near("http") || is_near("https")) {
+        return Some("begin it with https:// or http://");
+    }
+    let after_address = host.rsplit(']').next().unwrap_or_default();
+    let (_, port) = after_address.split_once(':')?;
+    let is_port = port.contains('*') || (port.parse::<u16>().is_ok() && !port.starts_with('0'));
+    (!is_port).then_some("its port must be 1 to 65535")
 }
 
 fn is_origin_pattern(pattern: &str) -> bool {
@@ -373,6 +394,12 @@ mod tests {
         for origin in ["a.test", "localhost:3000", "https://a.test:443", "https://bücher.test", ""]
         {
             assert!(unmatchable_origin(origin).is_some(), "{origin}");
+        }
+        for origin in ["htps://a", "HTTTP://a", "://a", "https://a:99999", "http://a:", "*.a:0"] {
+            assert!(unmatchable_origin(origin).is_some(), "{origin}");
+        }
+        for origin in ["http://[::1]", "http://[::1]:80*", "http://a:*", "tauri://localhost"] {
+            assert_eq!(unmatchable_origin(origin), None, "{origin}");
         }
     }
 

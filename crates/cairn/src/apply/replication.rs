@@ -39,7 +39,7 @@ pub fn begins_deleting(old: &ReplicationStatus, new: &ReplicationRule) -> bool {
 }
 
 /// The prefixes of a rule, each with whether deletions are replicated.
-fn selection(rule: &ReplicationRule) -> Vec<(String, bool)> {
+pub fn selection(rule: &ReplicationRule) -> Vec<(String, bool)> {
     ReplicationConfig::from_rule(rule).map(|config| config.prefixes()).unwrap_or_default()
 }
 

@@ -110,6 +110,12 @@ async fn bucket_warnings(
         settings.load(*kind, config.as_ref().and_then(|config| config.stored.as_deref()));
     }
     let mut warnings = gateway::unworkable_rules(&settings, map, goals);
+    let mut prefixes = gateway::rule_prefixes(&settings);
+    if let Some(Some(rule)) = &bucket.replication {
+        let replicated = apply::replication::selection(rule);
+        prefixes.extend(replicated.into_iter().map(|(prefix, _deletes)| prefix));
+    }
+    warnings.extend(prefixes.iter().filter_map(|prefix| gateway::mistyped_prefix(prefix)));
     if let Some(policy) = &bucket.storage_policy
         && let policy = policy.as_ref().unwrap_or(&map.default_policy)
         && let Some(why) = diagnosis::unwritable_policy(map, goals, policy)

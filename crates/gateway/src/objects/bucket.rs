@@ -8,6 +8,7 @@ use s3::{
     access::{Policy, Principal, S3Caller},
     settings::{BucketSettings, S3BucketConfig},
 };
+use std::collections::BTreeSet;
 
 impl ClusterAccess {
     /// Reserves a bucket name or renews the reservation, and returns whether the account now holds it. A failure or
@@ -173,8 +174,47 @@ pub fn unworkable_rules(settings: &BucketSettings, map: &ClusterMap, goals: &Goa
         let why = diagnosis::unwritable_policy(map, goals, policy);
         reasons.extend(why.map(|why| format!("no version will move, because policy {why}")));
     }
+    for rule in settings.notifications.iter().flat_map(|config| config.rules()) {
+        let [_, suffix] = rule.affixes();
+        if suffix.contains(&b'*') {
+            let suffix = String::from_utf8_lossy(&suffix);
+            reasons.push(format!("the suffix {suffix:?} is no pattern: write it without *"));
+        }
+    }
     reasons.dedup();
     reasons
+}
+
+/// The prefixes of a bucket's lifecycle and notification rules.
+pub fn rule_prefixes(settings: &BucketSettings) -> BTreeSet<String> {
+    let mut prefixes = BTreeSet::new();
+    prefixes.extend(settings.lifecycle.iter().flat_map(|it| it.prefixes()).map(str::to_owned));
+    for rule in settings.notifications.iter().flat_map(|config| config.rules()) {
+        let [prefix, _] = rule.affixes();
+        prefixes.insert(String::from_utf8_lossy(&prefix).into_owned());
+    }
+    prefixes
+}
+
+/// A sentence if a rule's prefix is written as a pattern, a path or a URL. S3 accepts it, because a name can begin so.
+pub fn mistyped_prefix(prefix: &str) -> Option<String> {
+    let key = match prefix.strip_prefix("s3://") {
+        Some(path) => path.split_once('/').map_or("", |(_bucket, key)| key),
+        None => prefix.strip_prefix("./").unwrap_or(prefix).trim_start_matches('/'),
+    };
+    let meant = key.split('*').next().unwrap_or_default();
+    if meant == prefix {
+        return None;
+    }
+    let advice = if meant.is_empty() {
+        "for all objects, leave it empty".to_owned()
+    } else {
+        format!("for all names that begin with {meant}, write {meant:?}")
+    };
+    Some(format!(
+        "the prefix {prefix:?} is no pattern or path, and matches only names that begin with \
+         these very characters: {advice}"
+    ))
 }
 
 /// Rejects a container that has a Swift archive container.

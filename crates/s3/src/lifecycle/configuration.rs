@@ -199,6 +199,11 @@ impl LifecycleConfig {
         })
     }
 
+    /// The prefix of each enabled rule.
+    pub fn prefixes(&self) -> impl Iterator<Item = &str> {
+        self.enabled().map(|rule| rule.filter.prefix())
+    }
+
     /// The prefixes of all keys whose versions can expire or move. They are sorted, and share no key.
     pub fn prefixes_of_versions(&self) -> Vec<&str> {
         disjoint_prefixes(self.enabled().filter(|rule| rule.acts_on_versions()))

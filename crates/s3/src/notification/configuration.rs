@@ -143,7 +143,7 @@ impl NotificationRule {
     }
 
     /// Prefix and suffix, decoded.
-    fn affixes(&self) -> [Vec<u8>; 2] {
+    pub fn affixes(&self) -> [Vec<u8>; 2] {
         [&self.prefix, &self.suffix].map(|text| {
             percent_decode_str(&text.as_deref().unwrap_or_default().replace('+', " ")).collect()
         })

@@ -39,6 +39,9 @@ pub async fn start(bucket: &Bucket, args: &StartArgs) -> Result<()> {
         return Err(bucket.error(ErrorKind::Conflict, &text));
     }
     let status = bucket.replication.start(rule).await.map_err(advise_on_denial)?;
+    for warning in args.prefixes.iter().filter_map(|prefix| gateway::mistyped_prefix(prefix)) {
+        bucket.output.warning(&warning);
+    }
     if let Some(old) = old.filter(|old| old.rule != status.rule).map(|old| old.rule) {
         let text = format!("{} to {}/{}", selection_text(&old), old.remote, old.bucket);
         bucket.output.note(&format!("note: replaced the rule for {}", printable(&text)));

@@ -10,7 +10,10 @@ use s3::xml::XmlElement;
 type Choices = &'static [(&'static str, &'static str)];
 
 /// The words by which errors refer to a field without naming its element, and that element.
-const MENTIONS: [(&str, &str); 4] = [
+const MENTIONS: [(&str, &str); 7] = [
+    ("prefix \"", "Filter/Prefix"),
+    ("prefix \"", "Key/prefix"),
+    ("suffix \"", "Key/suffix"),
     ("origin \"", "AllowedOrigin"),
     ("request header \"", "AllowedHeader"),
     ("KMS key", "KMSMasterKeyID"),

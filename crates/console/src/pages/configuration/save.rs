@@ -12,11 +12,12 @@ use client::{
     types::{DocumentKind, KmsKeyRef},
 };
 use gateway::{
+    mistyped_prefix,
     objects::{
         bucket::{check_lockable, check_policy_author},
         cluster_access::ClusterAccess,
     },
-    unworkable_rules, webhook,
+    rule_prefixes, unworkable_rules, webhook,
 };
 use http::HeaderMap;
 use model::Action;
@@ -76,6 +77,7 @@ impl ConfigChange {
         }
         let mut after = BucketSettings::default();
         after.load(config.kind(), config.to_stored_form(&bucket.account)?.as_deref());
+        Box::pin(check_prefixes(request, bucket, &after)).await?;
         let classes = gateway.storage_classes_uncached().await?;
         let before = unworkable_rules(&bucket.settings, &classes.map, &classes.goals);
         let mut reasons = unworkable_rules(&after, &classes.map, &classes.goals).into_iter();
@@ -136,6 +138,23 @@ impl ConfigChange {
             }
         }
     }
+}
+
+/// Rejects a new prefix that looks like a pattern or a path, unless a name in the bucket does begin with it.
+async fn check_prefixes(
+    request: &UserRequest,
+    bucket: &UserBucket<'_>,
+    after: &BucketSettings,
+) -> Result<()> {
+    let before = rule_prefixes(&bucket.settings);
+    for prefix in rule_prefixes(after).difference(&before) {
+        let Some(reason) = mistyped_prefix(prefix) else { continue };
+        let versions = request.gateway_client().list_objects(&bucket.account, &bucket.name);
+        if versions.versions(true).prefix(prefix).limit(1).await?.items.is_empty() {
+            return Err(ConsoleError::invalid(reason));
+        }
+    }
+    Ok(())
 }
 
 async fn put_config(
