@@ -34,7 +34,8 @@ def container(server):
 READS = ["files", "folder", "object?name=o", "download?name=o", "settings"]
 WRITES = ["files", "upload-begin?name=n&size=1", "upload-whole?name=n&size=0", "delete?chosen=oo&sure",
           "delete?whole&sure", "settings?do=quota&quota=1", "object?name=o&version=1&do=tags",
-          "object?name=o&version=1&do=remove", "object?name=o&version=1&do=current", "restore?chosen=oo&sure"]
+          "object?name=o&version=1&do=remove", "object?name=o&version=1&do=current", "restore?chosen=oo&sure",
+          "rename?chosen=oo&to_name=n&sure", "move?chosen=oo&to_prefix=d&sure", "copy?chosen=oo&to_name=n&sure"]
 ADMIN_WRITES = ["settings?do=public", "settings?do=expire&days=1", "settings?do=policy"]
 CLUSTER_READS = ["health", "volumes", "volume?volume=1", "rebuild?volume=1", "work", "cluster", "user?user=operator"]
 CLUSTER_WRITES = ["volume?volume=1&do=lock", "rebalance", "host?host=h&do=pause", "work?worker=scrub&do=run",
@@ -61,7 +62,8 @@ def test_an_operator_opens_every_page_and_a_stranger_none(server, container):
     for page in READS + CLUSTER_READS + ["access", "share?name=o"]:
         assert operator.get(page).status_code == 200, page
         stranger = requests.get(f"{operator.url}/{page}", allow_redirects=False, timeout=120)
-        assert stranger.headers["location"] == "login" and "default-src" in stranger.headers["content-security-policy"]
+        assert stranger.headers["location"].partition("?then=")[0] == "login"
+        assert "default-src" in stranger.headers["content-security-policy"]
     assert operator.post("files", headers={"Sec-Fetch-Site": "same-site"}).status_code == 403
 
 

@@ -222,8 +222,8 @@ class Browser(requests.Session):
         self.secrets += self.cookies.values()
         return response
 
-    def begin(self, issuer):
-        return self.get("sso", params={"provider": issuer.url.removeprefix("http://")})
+    def begin(self, issuer, **more):
+        return self.get("sso", params={"provider": issuer.url.removeprefix("http://")} | more)
 
     def sign_on(self, issuer, callback=None, **claims):
         parameters = issuer.authorize(self.begin(issuer).headers["location"], **claims)
@@ -231,6 +231,13 @@ class Browser(requests.Session):
 
     def is_logged_in(self):
         return self.get("files").status_code == 200
+
+
+def test_a_single_sign_on_returns_to_the_wanted_page(store, issuer):
+    for wanted, reached in (("folder?container=homes", "folder?container=homes"), ("//a.example", "./")):
+        browser = Browser(store)
+        parameters = issuer.authorize(browser.begin(issuer, then=wanted).headers["location"], groups=["staff"])
+        assert browser.get("sso-callback", params=parameters).headers["location"] == reached
 
 
 def test_a_single_sign_on_has_the_rights_of_its_role_until_it_is_revoked(store, issuer):

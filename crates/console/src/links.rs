@@ -1,12 +1,16 @@
 //! Page URLs. All are relative, so a proxy can mount the console at any path. Names are passed in the query,
 //! because in a path browsers would normalize `a/../b` to `b`.
 
-use client::{AccountName, ContainerName, admin::VolumeId};
+use crate::failure::{ConsoleError, Result};
+use client::{AccountName, ContainerName, ObjectEntry, admin::VolumeId};
 use gateway::http::query::Query;
 use s3::query::escape;
 
 /// The field in which a form sends the URL of its page.
 pub const FROM_PAGE: &str = "from_page";
+
+/// The parameter of a login with the URL of the page that the user had asked for.
+pub const AFTER_LOGIN: &str = "then";
 
 /// Builds the URL of a page. Parameters with empty values are omitted.
 pub fn link(page: &str, parameters: &[(&str, &str)]) -> String {
@@ -24,9 +28,33 @@ pub fn split_link(link: &str) -> Option<(&str, Query)> {
     Some((page, Query::parse(query).ok()?))
 }
 
+/// Builds a URL from untrusted text anew; `None` unless it leads to a page of this console.
+pub fn local_link(text: &str) -> Option<String> {
+    let (page, query) = split_link(text)?;
+    let is_page = !page.is_empty() && page.chars().all(|c| c.is_ascii_lowercase() || c == '-');
+    let is_name = |name: &str| name.chars().all(|c| c.is_ascii_alphanumeric() || "_-".contains(c));
+    let parameters = Vec::from_iter(query.pairs().filter(|(name, _)| is_name(name)));
+    is_page.then(|| link(page, &parameters))
+}
+
 /// Builds the URL of a page about a volume.
 pub fn volume_link(page: &str, id: VolumeId) -> String {
     format!("{page}?volume={id}")
+}
+
+/// The last segment of a name or a prefix, with the slash that ends it.
+pub fn last_segment(name: &str) -> &str {
+    let parent = name.strip_suffix('/').unwrap_or(name).rfind('/');
+    &name[parent.map_or(0, |slash| slash + 1)..]
+}
+
+/// Parses a folder's path as a user types it, and returns it with a slash at the end.
+pub fn parse_folder_path(typed: &str) -> Result<String> {
+    let path = typed.trim().trim_matches('/');
+    if path.split('/').any(|segment| ["", ".", ".."].contains(&segment)) {
+        return Err(ConsoleError::invalid("a folder needs a name other than `.` or `..`"));
+    }
+    Ok(format!("{path}/"))
 }
 
 /// A folder: a container and a prefix, which is empty or ends with a slash.
@@ -56,6 +84,16 @@ impl Folder {
         self.with_prefix(&name[..name.rfind('/').map_or(0, |slash| slash + 1)])
     }
 
+    /// A name without the folder's prefix.
+    pub fn relative<'a>(&self, name: &'a str) -> &'a str {
+        name.strip_prefix(&self.prefix).unwrap_or(name)
+    }
+
+    /// Whether an entry is the empty object that stands for the folder itself.
+    pub fn is_marked_by(&self, entry: &ObjectEntry) -> bool {
+        entry.name.as_str() == self.prefix && !entry.marker && entry.logical_size() == 0
+    }
+
     /// The label and the link of each breadcrumb, from the account down to this folder.
     pub fn breadcrumbs(&self) -> Vec<(&str, String)> {
         let account = self.account.as_str();
@@ -78,6 +116,18 @@ impl Folder {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_local_link_cannot_leave_the_console() {
+        assert_eq!(
+            local_link("object?name=a/b%0A&c%0D=1").as_deref(),
+            Some("object?name=a%2Fb%0A")
+        );
+        for text in ["", "//h", "/x", "https://h", "\\\\h", "javascript:x", "../x", " //h", "?a=b"]
+        {
+            assert_eq!(local_link(text), None, "{text}");
+        }
+    }
 
     #[test]
     fn names_are_escaped_in_the_query() {

@@ -40,24 +40,31 @@ impl Markup {
     }
 }
 
-/// The code point of a character that is invisible, looks like a space, or changes the text direction.
+/// The code point of a character that is invisible, breaks the line, or changes the text direction.
 /// `console.js` has the same list.
 fn code_point(c: char) -> Option<String> {
     let is_hidden = c.is_control()
-        || (c.is_whitespace() && c != ' ')
         || matches!(c, '\u{ad}' | '\u{34f}' | '\u{61c}' | '\u{115f}' | '\u{1160}' | '\u{17b4}' | '\u{17b5}'
-            | '\u{180b}'..='\u{180f}' | '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}'
+            | '\u{180b}'..='\u{180f}' | '\u{200a}'..='\u{200f}' | '\u{2028}'..='\u{202e}'
             | '\u{2060}'..='\u{206f}' | '\u{2800}' | '\u{3164}' | '\u{feff}' | '\u{ffa0}'
             | '\u{fff0}'..='\u{fffb}' | '\u{e0000}'..='\u{e0fff}');
-    is_hidden.then(|| format!("U+{:04X}", u32::from(c)))
+    is_hidden.then(|| number(c))
+}
+
+fn number(c: char) -> String {
+    format!("U+{:04X}", u32::from(c))
 }
 
 /// The characters of a name, each with a visible replacement if a browser would hide it.
 fn characters(name: &str) -> impl Iterator<Item = (char, Option<String>)> {
     name.char_indices().map(|(at, c)| {
-        let is_collapsed =
-            c == ' ' && (at == 0 || at + 1 == name.len() || name[..at].ends_with(' '));
-        (c, code_point(c).or_else(|| is_collapsed.then(|| "blank".to_owned())))
+        let is_at_edge = at == 0 || at + c.len_utf8() == name.len();
+        let replacement = match c {
+            ' ' if is_at_edge || name[..at].ends_with(' ') => Some("blank".to_owned()),
+            _ if c.is_whitespace() && is_at_edge => Some(number(c)),
+            _ => code_point(c),
+        };
+        (c, replacement)
     })
 }
 
@@ -108,6 +115,8 @@ mod tests {
             ("a\u{202e}gpj.exe", format!("a{}gpj.exe", odd("U+202E"))),
             ("a\nb", format!("a{}b", odd("U+000A"))),
             (" a  b ", format!("{0}a {0}b{0}", odd("blank"))),
+            ("9.41\u{202f}AM\u{3000}a", "9.41\u{202f}AM\u{3000}a".to_owned()),
+            ("a\u{a0}", format!("a{}", odd("U+00A0"))),
             ("", odd("no name")),
         ];
         for (text, inside) in cases {

@@ -6,7 +6,7 @@ use crate::{
     failure::{ConsoleError, Result},
     forms::{self, Submission},
     guard,
-    links::{FROM_PAGE, split_link},
+    links::{AFTER_LOGIN, FROM_PAGE, link, split_link},
     memory,
     navigation::Section,
     pages::error,
@@ -208,10 +208,10 @@ async fn admit(
         _ if wants_json(request) => {
             return Err(ConsoleError::new(ErrorKind::Unauthenticated, "the session has ended"));
         }
-        SessionState::Outdated => {
-            return reply::redirect("login?outdated").map(AdmissionResult::Handled);
+        state => {
+            let login = login_link(method, uri, matches!(state, SessionState::Outdated));
+            return reply::redirect(&login).map(AdmissionResult::Handled);
         }
-        SessionState::Anonymous => return reply::redirect("login").map(AdmissionResult::Handled),
     };
     if let Err(error) = request.gateway.admit() {
         let denial = request.deny(Event::default(), &error.to_string());
@@ -225,6 +225,14 @@ async fn admit(
     request.query =
         parameters(uri, matches!(route, Route::User(_)).then_some((body, MAX_FORM_BYTES))).await?;
     Ok(AdmissionResult::User(route, user))
+}
+
+/// The URL of the login page. It remembers a page with parameters, such as that of a file.
+fn login_link(method: &Method, uri: &Uri, is_outdated: bool) -> String {
+    let is_remembered = method == Method::GET && uri.query().is_some();
+    let wanted = if is_remembered { own_link(uri) } else { String::new() };
+    let outdated = if is_outdated { "yes" } else { "" };
+    link("login", &[("outdated", outdated), (AFTER_LOGIN, &wanted)])
 }
 
 async fn parameters(uri: &Uri, form: Option<(&mut RequestPayload, usize)>) -> Result<Query> {

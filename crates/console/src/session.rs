@@ -135,12 +135,13 @@ pub async fn begin(request: &ConsoleRequest, user: User, link: &str) -> HandlerR
     issue_cookie(request, &claims, None, link).await.map(Into::into)
 }
 
-/// Sets the cookie of a session, and redirects to the first page. `revision` is the credential generation of the
+/// Sets the cookie of a session, and redirects to a page. `revision` is the credential generation of the
 /// session's user; an IAM role has none.
 pub async fn begin_with_session(
     request: &ConsoleRequest,
     session: &Session,
     revision: u64,
+    link: &str,
 ) -> Result<Response<Body>> {
     // The rights are looked up at each request.
     let claims = Claims {
@@ -150,7 +151,7 @@ pub async fn begin_with_session(
         revision,
         access_key: None,
     };
-    issue_cookie(request, &claims, Some(session.clone()), "./").await
+    issue_cookie(request, &claims, Some(session.clone()), link).await
 }
 
 async fn issue_cookie(

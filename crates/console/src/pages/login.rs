@@ -3,7 +3,7 @@
 use crate::{
     caller::operator_of,
     failure::{self, ConsoleError},
-    links::link,
+    links::{AFTER_LOGIN, link, local_link},
     navigation::Section,
     reply::{self, HandlerResult},
     request::{ConsoleRequest, UserRequest},
@@ -17,17 +17,20 @@ use client::{
 };
 use gateway::{CONSOLE_KEY_PROPERTY, DECLARED_USER, objects::shared::access_key::CachedAccessKey};
 use http::{StatusCode, Uri};
-use iam::sts::assume;
 use model::IdentityName;
 use percent_encoding::percent_decode_str;
 use s3::access::ParsedPrincipal;
 use std::{net::IpAddr, sync::Arc};
+
+/// The URL of [`home`].
+pub const HOME: &str = "./";
 
 #[derive(Template)]
 #[template(path = "login.html")]
 struct LoginPage<'a> {
     error_text: &'a str,
     is_exposed: bool,
+    action: String,
     /// The label and the link of each provider for single sign-on.
     providers: Vec<(&'a str, String)>,
 }
@@ -58,16 +61,23 @@ pub async fn show(request: &ConsoleRequest) -> HandlerResult {
 
 /// Renders the form below a message that is about none of its fields. No provider is contacted.
 pub fn form(request: &ConsoleRequest, error_text: &str) -> HandlerResult {
+    let wanted = wanted_page(request).unwrap_or_default();
     let providers = request.gateway.providers.iter().filter_map(|provider| {
         let label = provider.config.console.as_ref()?.label.as_deref().unwrap_or(provider.name());
-        Some((label, link("sso", &[("provider", provider.name())])))
+        Some((label, link("sso", &[("provider", provider.name()), (AFTER_LOGIN, &wanted)])))
     });
     let login = LoginPage {
         error_text,
         is_exposed: is_exposed(&request.base_url),
+        action: link("login", &[(AFTER_LOGIN, &wanted)]),
         providers: providers.collect(),
     };
     reply::page(Section::None, "Log in", &login)
+}
+
+/// The page that the user had asked for before the login.
+pub fn wanted_page(request: &ConsoleRequest) -> Option<String> {
+    local_link(request.text(AFTER_LOGIN))
 }
 
 /// Whether a URL is plain HTTP to another machine.
@@ -113,10 +123,12 @@ pub async fn log_in(request: &ConsoleRequest) -> HandlerResult {
             result => Ok(result),
         }
     });
+    let wanted = wanted_page(request);
+    let first_page = wanted.as_deref().unwrap_or(HOME);
     match Box::pin(holder).await {
-        Ok(Ok(Holder::Password(user))) => session::begin(request, user, "./").await,
+        Ok(Ok(Holder::Password(user))) => session::begin(request, user, first_page).await,
         Ok(Ok(Holder::AccessKey(key))) => {
-            with_timeout(Box::pin(begin_with_key(request, &key))).await
+            with_timeout(Box::pin(begin_with_key(request, &key, first_page))).await
         }
         Ok(Err(suspended)) => refuse(ConsoleError::invalid(suspended).at("user")),
         Err(ConsoleError { kind: ErrorKind::Denied | ErrorKind::Unauthenticated, .. }) => {
@@ -153,14 +165,22 @@ async fn declared_key(
 }
 
 /// Begins a session that has the restrictions of the key, and ends with it.
-async fn begin_with_key(request: &ConsoleRequest, key: &CachedAccessKey) -> HandlerResult {
+async fn begin_with_key(
+    request: &ConsoleRequest,
+    key: &CachedAccessKey,
+    first_page: &str,
+) -> HandlerResult {
     let gateway = &request.gateway;
     let owner = gateway.principal_uncached(&key.identity).await?;
     let owner = owner.ok_or_else(|| ConsoleError::new(ErrorKind::Denied, NOT_ACCEPTED))?;
     let user = operator_of_key(request, key).await?.unwrap_or_else(|| owner.clone());
-    let session = assume::console_session(&user, gateway.env.now_seconds(), SESSION_SECONDS)?;
-    let session = assume::with_parent(session, key, &owner);
-    session::begin_with_session(request, &session, user.credential_generation).await.map(Into::into)
+    let now = gateway.env.now_seconds();
+    let valid = now..now + SESSION_SECONDS;
+    let mut session =
+        model::Session::new(&user.identity, user.cluster_generation, "console", valid);
+    session.set_parent(&key.details, &key.fingerprint, &owner.identity);
+    let revision = user.credential_generation;
+    session::begin_with_session(request, &session, revision, first_page).await.map(Into::into)
 }
 
 /// The operator, if the key enters as one, and that user is active.

@@ -13,7 +13,10 @@ use crate::{
     links::Folder,
     markup::{Markup, name, plain_name, prose},
     navigation::Section,
-    pages::components::{FactList, crumbs},
+    pages::{
+        components::{FactList, crumbs},
+        configuration::public,
+    },
     reply::{self, HandlerResult},
     request::UserRequest,
     selection::SelectedEntry,
@@ -47,7 +50,9 @@ struct ObjectPage {
     crumbs: Markup,
     title: Markup,
     label: String,
+    public: Markup,
     may_delete: bool,
+    may_copy: bool,
     may_tag: bool,
     may_lock: bool,
     may_release: bool,
@@ -102,7 +107,9 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         versions = entries.iter().map(|revision| VersionRow::new(&folder, revision)).collect();
         older = next.map(|version| link("object", &[("before", &version.to_string())]));
     }
-    let current = match Box::pin(request.access.reader.head_if_exists(address)).await? {
+    let stored = Box::pin(request.access.reader.head_if_exists(address)).await?;
+    let public = public::sign(request, &container, &folder, stored.as_ref()).await?;
+    let current = match stored {
         Some(metadata) => Some(
             Box::pin(current_version(request, address, &metadata, container.lock.is_some(), &link))
                 .await,
@@ -121,7 +128,9 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         crumbs: crumbs(folder.breadcrumbs()),
         title: name(title),
         label: plain_name(title),
+        public,
         may_delete: may(Action::DeleteObject),
+        may_copy: request.may_write_somewhere(),
         may_tag: may(Action::PutObjectVersionTagging),
         may_lock: may(Action::PutObjectRetention) || may(Action::PutObjectLegalHold),
         may_release: may(Action::PutObjectLegalHold),

@@ -12,7 +12,7 @@ use crate::{
         configuration::{
             edit,
             kinds::{self, ConfigKind, LIFECYCLE, POLICY, PUBLIC_ACCESS},
-            page as config_page,
+            page as config_page, public,
             stored::{self, StoredConfig},
         },
         confirm::{self, Question},
@@ -39,6 +39,7 @@ struct SettingsPage {
     folder: Folder,
     crumbs: Markup,
     title: Markup,
+    public: Markup,
     facts: Markup,
     replication: Option<Markup>,
     is_replica: bool,
@@ -185,6 +186,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         blocks_public_acls: may_change_block.then_some(block.block_acls || block.ignore_acls),
         crumbs: crumbs(folder.breadcrumbs()),
         title: name(folder.container.as_str()),
+        public: public::sign(request, &container, &folder, None).await?,
         facts: facts.markup(),
         replication: Box::pin(replication::facts(request, &container)).await?,
         is_replica: container.role.replica,
@@ -218,7 +220,7 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
     let folder = request.folder()?;
     let bucket = UserBucket::open(request, &folder).await?;
     let kind = match request.text("do") {
-        "versions" | "quota" | "storage" => None,
+        "versions" | "quota" | "storage" | "private" => None,
         "public" => Some(&POLICY),
         "allow-acls" | "block-acls" => Some(&PUBLIC_ACCESS),
         // No page has this form any more, but released versions accept the request.
@@ -228,6 +230,9 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
     };
     let result = match kind {
         Some(kind) => Box::pin(change_config(request, &bucket, kind)).await,
+        None if request.text("do") == "private" => {
+            Box::pin(public::make_private(request, &bucket)).await
+        }
         None => Box::pin(update_container(request, &bucket)).await,
     };
     request.gateway.invalidate_container(&folder.account, &folder.container);

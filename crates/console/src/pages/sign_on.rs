@@ -31,6 +31,9 @@ const COOKIE: &str = "cairn_sso";
 /// How long the user has to log in at the provider and to choose a role.
 const LOGIN_SECONDS: u64 = 600;
 
+/// A longer URL of the first page would not fit into the cookie.
+const MAX_LINK_BYTES: usize = 2000;
+
 /// A login that has begun.
 #[derive(Serialize, Deserialize)]
 struct PendingLogin {
@@ -39,6 +42,8 @@ struct PendingLogin {
     nonce: String,
     verifier: String,
     expires: u64,
+    /// The page that the user had asked for.
+    wanted_page: Option<String>,
 }
 
 #[derive(Template)]
@@ -71,8 +76,9 @@ pub async fn begin(request: &ConsoleRequest) -> HandlerResult {
         let mut response =
             reply::redirect_response(&provider.authorization_url(&parameters).await?);
         let (provider, expires) = (provider.name().to_owned(), env.now_seconds() + LOGIN_SECONDS);
-        let login =
-            seal(request, COOKIE, &PendingLogin { provider, state, nonce, verifier, expires });
+        let wanted_page = login::wanted_page(request).filter(|link| link.len() <= MAX_LINK_BYTES);
+        let login = PendingLogin { provider, state, nonce, verifier, expires, wanted_page };
+        let login = seal(request, COOKIE, &login);
         session::add_cookie(request, &mut response, (COOKIE, &login), LOGIN_SECONDS);
         Ok(Reply::from(response))
     };
@@ -89,7 +95,7 @@ pub async fn callback(request: &ConsoleRequest) -> HandlerResult {
         subject = Some(token.subject.clone());
         let sessions = Box::pin(sessions(request, provider, client, &token)).await?;
         if let [only] = &sessions[..] {
-            return enter(request, only).await;
+            return enter(request, &login, only).await;
         }
         let choice = |session: &Session| {
             (session.principal.to_string(), seal(request, &login.state, session))
@@ -105,9 +111,9 @@ pub async fn callback(request: &ConsoleRequest) -> HandlerResult {
 /// Logs in with the role that the user has chosen.
 pub async fn choose(request: &ConsoleRequest) -> HandlerResult {
     let finish = async {
-        let session: Option<Session> =
-            open(request, &pending_login(request)?.state, request.text("role"));
-        enter(request, &session.ok_or_else(|| denied("this role was not offered"))?).await
+        let login = pending_login(request)?;
+        let session: Option<Session> = open(request, &login.state, request.text("role"));
+        enter(request, &login, &session.ok_or_else(|| denied("this role was not offered"))?).await
     };
     or_login_form(request, None, finish.await)
 }
@@ -187,10 +193,15 @@ async fn sessions(
     )))
 }
 
-async fn enter(request: &ConsoleRequest, session: &Session) -> HandlerResult {
+async fn enter(
+    request: &ConsoleRequest,
+    pending: &PendingLogin,
+    session: &Session,
+) -> HandlerResult {
     let caller = Box::pin(request.gateway.identify_session(session)).await?;
     caller.ok_or_else(|| denied("the role's sessions were revoked"))?;
-    let mut response = session::begin_with_session(request, session, 0).await?;
+    let first_page = pending.wanted_page.as_deref().unwrap_or(login::HOME);
+    let mut response = session::begin_with_session(request, session, 0, first_page).await?;
     session::add_cookie(request, &mut response, (COOKIE, ""), 0);
     let role = session.principal.to_string();
     request.gateway.audit(Event {

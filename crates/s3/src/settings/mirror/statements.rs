@@ -2,6 +2,7 @@
 
 pub use model::sites::statements::{grants, is_deny, join, narrower, parse, without_revoked};
 
+use crate::access::Policy;
 use model::sites::StatementId;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
@@ -11,6 +12,12 @@ const BUCKET_ARN: &str = "arn:aws:s3:::";
 /// Identifies a statement.
 pub fn id(statement: &Value) -> StatementId {
     Sha256::digest(statement.to_string()).into()
+}
+
+/// Whether a statement admits strangers.
+pub fn is_public(statement: &Value) -> bool {
+    let alone = join(std::slice::from_ref(statement)).unwrap_or_default();
+    Policy::parse_for_bucket(&alone).is_ok_and(|policy| policy.is_public())
 }
 
 /// Makes a statement of a bucket policy apply to another bucket.

@@ -119,7 +119,7 @@ impl<'a> BucketAccess<'a> {
     /// Removes the public statements of the policy.
     pub async fn unpublish(&self, output: Output) -> Result<()> {
         let mut all = self.statements();
-        all.retain(|statement| !is_public(statement));
+        all.retain(|statement| !statements::is_public(statement));
         self.store_policy(&all).await?;
         let name = &self.container.name;
         if !self.settings.s3_block().ignore_acls {
@@ -151,9 +151,4 @@ impl<'a> BucketAccess<'a> {
         };
         Ok(self.client.put_document(&self.container, kind, stored).await?)
     }
-}
-
-fn is_public(statement: &Value) -> bool {
-    let alone = statements::join(std::slice::from_ref(statement)).unwrap_or_default();
-    Policy::parse_for_bucket(&alone).is_ok_and(|policy| policy.is_public())
 }
