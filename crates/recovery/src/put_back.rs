@@ -6,6 +6,7 @@
 //! end of the recovery deletes nothing that a client may still want.
 
 mod bucket;
+mod heal;
 mod report;
 mod select;
 
@@ -26,6 +27,7 @@ use boxed::boxed;
 use bucket::{BucketState, Buckets};
 use client::{Client, Error, admin::SealingKey};
 use futures::future::{join_all, try_join_all};
+use heal::Healing;
 use model::{Condition, ContainerId, ErrorKind, Precondition, Subject, Versioning};
 use operator::ClientExt;
 use select::{Situation, Verdict};
@@ -43,6 +45,7 @@ struct Work {
     survey: Survey,
     /// One for each history.
     names: Vec<NamePlan>,
+    healings: Vec<Healing>,
 }
 
 struct NamePlan {
@@ -61,8 +64,11 @@ struct NamePlan {
 pub async fn plan(client: &Client, options: Options, note: Notes<'_>) -> Result<Plan, Error> {
     let progress = steps::progress(client).await?;
     check_stage(&progress)?;
-    let survey = Box::pin(survey::survey(client, &progress, note)).await?;
-    let mut plan = Plan { left: survey.unread.clone(), ..Plan::default() };
+    let mut survey = Box::pin(survey::survey(client, &progress, note)).await?;
+    survey.histories.iter_mut().for_each(select::add_renamed);
+    let healings = Box::pin(heal::plan(client, &mut survey)).await?;
+    let healed = healings.len() as u64;
+    let mut plan = Plan { healed, left: survey.unread.clone(), ..Plan::default() };
     let mut buckets = Buckets::new(client);
     let mut names = Vec::new();
     for histories in by_bucket(&survey.histories) {
@@ -96,7 +102,7 @@ pub async fn plan(client: &Client, options: Options, note: Notes<'_>) -> Result<
             plan.new_buckets.push(format!("{}/{}", path.account, path.container));
         }
     }
-    plan.work = Some(Work { progress, survey, names });
+    plan.work = Some(Work { progress, survey, names, healings });
     Ok(plan)
 }
 
@@ -109,10 +115,25 @@ pub async fn apply(
     note: Notes<'_>,
 ) -> Result<Report, Error> {
     let mut report = Report::new(plan);
-    let Some(Work { progress, survey, names }) = &plan.work else { return Ok(report) };
+    let Some(Work { progress, survey, names, healings }) = &plan.work else { return Ok(report) };
     check_stage(&steps::progress(client).await?)?;
     let encrypted = EncryptedSalvage::new(client, secret, progress.report.restored);
     let copier = Copier { client, addresses: &survey.addresses, encrypted };
+    for batch in healings.chunks(CONCURRENT_NAMES) {
+        let mut tasks = Vec::new();
+        for healing in batch {
+            tasks.push(Box::pin(healing.run(client, &survey.addresses)));
+        }
+        for outcome in join_all(tasks).await {
+            match outcome {
+                Ok(()) => report.healed += 1,
+                Err(entry) => report.left.push(entry),
+            }
+        }
+        if report.healed > 0 && report.healed.is_multiple_of(NAMES_PER_NOTE as u64) {
+            note(&format!("healed {} of {} versions", report.healed, plan.healed));
+        }
+    }
     let mut buckets = Buckets::new(client);
     let mut plans = names.iter();
     let mut left = Vec::new();

@@ -160,8 +160,7 @@ impl Claim<'_> {
         // The uploads whose data is at hand without their copies.
         let mut saved = BTreeSet::new();
         for (found, need) in history.found.iter().zip(needs) {
-            let is_whole = found.copies.is_none() && !found.flaw.is_some_and(Reason::is_incomplete);
-            if is_whole && *need != Need::Nothing {
+            if found.is_own_and_complete() && *need != Need::Nothing {
                 saved.insert((found.id, found.size()));
             }
         }

@@ -31,22 +31,27 @@ impl Segment {
 /// When the client finished writing an object, in microseconds of log time; 0 if that is unknown. Re-encoding and moves
 /// write chunks in any order, so a time in the footers takes precedence over the write ids.
 pub fn time_of(segments: &[Segment]) -> u64 {
-    let blobs = || segments.iter().map(|segment| &segment.blob);
     let first = &segments[0].blob;
+    let recorded = recorded_time(segments);
     if first.label.part_number().is_some() {
-        let created = first.label.content.address(0) >> 8;
         // Without the marks, a part may be a re-encoded one.
         let is_of_client = |part: &&Remains| {
             part.label.has(FooterMark::Last) && !part.label.has(FooterMark::RewrittenPart)
         };
-        return blobs()
-            .filter(is_of_client)
-            .filter_map(Remains::written_micros)
-            .fold(created, u64::max);
+        let parts = segments.iter().map(|segment| &segment.blob).filter(is_of_client);
+        return parts.filter_map(Remains::written_micros).chain(recorded).max().unwrap_or(0);
     }
-    let version = blobs().find_map(|blob| blob.label.reencoded_version());
-    let recorded = version.map(|version| version.0).or(first.label.upload_time());
     recorded.or(first.written_micros()).unwrap_or(0)
+}
+
+/// The time in an object's footers: when it was written, or when its multipart upload began.
+pub fn recorded_time(segments: &[Segment]) -> Option<u64> {
+    let first = &segments.first()?.blob.label;
+    if first.part_number().is_some() {
+        return Some(first.content.address(0) >> 8);
+    }
+    let version = segments.iter().find_map(|segment| segment.blob.label.reencoded_version());
+    version.map(|version| version.0).or(first.upload_time())
 }
 
 /// Groups blobs by object, the oldest object first. Parts are ordered by number, and the last upload of a part wins.

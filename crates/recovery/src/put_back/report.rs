@@ -23,7 +23,9 @@ pub struct Plan {
     /// The uploads that become versions in their own buckets.
     pub objects: u64,
     pub bytes: u64,
-    /// Those of them whose completion is unknown.
+    /// The unreadable versions that get their data back from a copy, as after a rename.
+    pub healed: u64,
+    /// Those of the uploads whose completion is unknown.
     pub unknown_completion: Vec<Listed>,
     /// The versions that they remove, as any write to these buckets would. A locked version stays.
     pub replaced: Vec<Replacement>,
@@ -60,7 +62,9 @@ impl Plan {
                     self.unknown_completion.extend(doubt.map(|doubt| found.listed(doubt, None)));
                 }
                 Verdict::Present => self.present += 1,
-                Verdict::Left(Reason::Copy) => self.left.extend(found.listed_copies(None)),
+                Verdict::Heals | Verdict::Left(Reason::Copy) => {
+                    self.left.extend(found.listed_copies(None));
+                }
                 Verdict::Left(reason) => self.left.push(found.listed(reason, None)),
             }
         }
@@ -71,7 +75,7 @@ impl Plan {
 
     /// Whether the plan writes nothing.
     pub fn is_empty(&self) -> bool {
-        self.objects == 0 && self.set_aside == 0
+        self.objects == 0 && self.healed == 0 && self.set_aside == 0
     }
 
     /// Whether the plan leaves uploads that return on request.
@@ -89,6 +93,7 @@ impl Plan {
         if self.objects > 0 {
             text += &self.consequences();
         }
+        text += &healed_text(self.healed, "can be");
         text += &present_text(self.present);
         if !self.left.is_empty() {
             text += &format!("These are not put back:\n{}", list_text(&self.left, NAMES_IN_PLAN));
@@ -138,6 +143,14 @@ impl Plan {
     }
 }
 
+fn healed_text(healed: u64, when: &str) -> String {
+    if healed == 0 {
+        return String::new();
+    }
+    let versions = format_count(healed, "unreadable version");
+    format!("{versions} {when} healed with the data of renamed objects or copies\n")
+}
+
 fn present_text(present: u64) -> String {
     if present == 0 {
         return String::new();
@@ -165,6 +178,8 @@ pub struct Report {
     /// The versions that were written.
     pub objects: u64,
     pub bytes: u64,
+    /// The versions that got their data back from a copy.
+    pub healed: u64,
     /// The uploads of unknown completion that the plan had on request.
     pub unknown_completion: Vec<Listed>,
     /// As in the [`Plan`].
@@ -228,6 +243,7 @@ impl Report {
             format_count(self.objects, "object"),
             format_bytes(self.bytes)
         );
+        text += &healed_text(self.healed, "now");
         text += &present_text(self.present);
         text += &stand_in_text(&self.stand_in_keys);
         if !self.unknown_completion.is_empty() {

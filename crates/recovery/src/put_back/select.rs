@@ -5,7 +5,7 @@ mod tests;
 
 use super::{Options, bucket::BucketState};
 use crate::salvage::{Need, Reason, found::Found, survey::History};
-use model::{Condition, EncryptionMark, ObjectEntry, Precondition, Versioning};
+use model::{Condition, ContainerId, EncryptionMark, ObjectEntry, Precondition, Versioning};
 
 /// What happens to an upload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -13,6 +13,8 @@ pub enum Verdict {
     Write,
     /// The metadata has it, or an earlier run has put it back.
     Present,
+    /// It is a copy, and a healed version gets its bytes.
+    Heals,
     Left(Reason),
 }
 
@@ -20,7 +22,7 @@ impl Verdict {
     /// Where versions are kept, a client's later write or delete would not have removed the upload.
     pub fn need(self, keeps_versions: bool) -> Need {
         match self {
-            Self::Write | Self::Present => Need::AtHand,
+            Self::Write | Self::Present | Self::Heals => Need::AtHand,
             Self::Left(Reason::Unreadable | Reason::KeyLost) => Need::Nothing,
             Self::Left(Reason::Newer | Reason::Deleted) if !keeps_versions => Need::Nothing,
             Self::Left(_) => Need::Copy,
@@ -66,8 +68,10 @@ impl Situation<'_> {
         if !is_copy && revisions.iter().any(|entry| found.is_committed_as(entry)) {
             return Verdict::Left(Reason::NotAdopted);
         }
-        if is_copy {
-            return Verdict::Left(Reason::Copy);
+        match &found.copies {
+            Some(copies) if copies.returns_as.is_some() => return Verdict::Heals,
+            Some(_) => return Verdict::Left(Reason::Copy),
+            None => {}
         }
         match self.obstacle(history, found) {
             Some(reason) => Verdict::Left(reason),
@@ -113,6 +117,32 @@ impl Situation<'_> {
     }
 }
 
+/// Adds the uploads that were renamed after the restored state. Only their links remain, which lack the new name, so they
+/// return under the old one. Older uploads do not: the metadata may have them under any name.
+pub fn add_renamed(history: &mut History) {
+    let History { path, times, found, revisions, .. } = history;
+    let slot = ContainerId::of(&path.account, &path.container).slot();
+    let mut renamed = Vec::new();
+    for copy in found.iter().filter(|it| it.copies.as_ref().is_some_and(|it| it.slot == slot)) {
+        let Some(source) = copy.source() else { continue };
+        let is_source = |other: &Found| other.is_own_and_complete() && is_same_data(other, &source);
+        let is_known = found.iter().any(is_source)
+            || revisions.iter().any(|entry| source.is_committed_as(entry));
+        let is_newer = times.state < source.time && source.time < times.restored;
+        if is_newer && !is_known && source.is_own_and_complete() {
+            renamed.push(source);
+        }
+    }
+    found.extend(renamed);
+    found.sort_by_key(|upload| (upload.time, upload.flaw.is_some()));
+}
+
+/// Re-encoding changes the id of an upload, but not the addresses of its bytes.
+fn is_same_data(one: &Found, other: &Found) -> bool {
+    let address = |found: &Found| Some(found.segments().first()?.blob.label.origin.address(0));
+    one.id == other.id || address(one) == address(other)
+}
+
 /// Whether a client has written this revision after the upload.
 fn is_later(entry: &ObjectEntry, history: &History, found: &Found) -> bool {
     entry.version.0 > found.time.min(history.times.restored) && !entry.content.is_of_put_back()
@@ -129,7 +159,7 @@ fn choose_one(history: &History, verdicts: &mut [Verdict]) {
     let chosen = if is_free { last } else { last_whole };
     for (index, verdict) in verdicts.iter_mut().enumerate() {
         match *verdict {
-            Verdict::Present | Verdict::Left(Reason::Copy) => {}
+            Verdict::Present | Verdict::Heals | Verdict::Left(Reason::Copy) => {}
             _ if Some(index) < last_whole => *verdict = Verdict::Left(Reason::Overwritten),
             Verdict::Write if Some(index) != chosen => *verdict = Verdict::Left(Reason::Occupied),
             _ => {}

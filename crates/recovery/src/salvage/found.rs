@@ -4,7 +4,7 @@
 pub(crate) mod tests;
 
 use super::{Listed, ObjectPath, Reason};
-use crate::segments::{Segment, group_by_object, time_of};
+use crate::segments::{Segment, group_by_object, recorded_time, time_of};
 use model::{
     BLOCK_BYTES, BlobId, ContentId, EncryptionMark, Extent, FooterMark, Label, ObjectEntry,
     Remains, Slot, Version,
@@ -50,6 +50,8 @@ pub struct Copies {
     pub slot: Slot,
     /// The known containers of the slot.
     pub containers: Vec<String>,
+    /// The name under which all their bytes return.
+    pub returns_as: Option<ObjectPath>,
 }
 
 /// Where the stored bytes of an upload are.
@@ -65,6 +67,26 @@ impl Found {
             Data::Segments(segments) => segments.iter().map(Segment::length).sum(),
             Data::Packed { range, .. } => range.end - range.start,
         }
+    }
+
+    /// The blobs, unless it is in a pack.
+    pub fn segments(&self) -> &[Segment] {
+        match &self.data {
+            Data::Segments(segments) => segments,
+            Data::Packed { .. } => &[],
+        }
+    }
+
+    /// Whether it is no copy, and not known to be less than an object.
+    pub fn is_own_and_complete(&self) -> bool {
+        self.copies.is_none() && !self.flaw.is_some_and(Reason::is_incomplete)
+    }
+
+    /// The upload whose chunks these copies share, if their footers date it. A multipart upload counts from its start.
+    pub fn source(&self) -> Option<Self> {
+        self.copies.as_ref()?;
+        let time = recorded_time(self.segments())?;
+        Some(Self { time, mark: self.mark, ..judge(self.segments().to_vec()) })
     }
 
     /// The number of parts that were found.
@@ -127,6 +149,7 @@ impl Found {
         if self.flaw.is_some_and(Reason::is_unknown_completion) {
             detail += ", of unknown completion";
         }
+        detail.extend(copies.returns_as.as_ref().map(|path| format!(", data back in {path}")));
         detail.extend(salvaged_as.map(|name| format!(", salvaged as {name}")));
         vec![self.listed(Reason::Copy, Some(detail)); copies.count]
     }
@@ -164,7 +187,7 @@ fn copies_in(slot: Slot, links: Vec<Remains>) -> Vec<Found> {
         let of_segments = || segments.iter().filter_map(|it| origins.get(&source(&it.blob)));
         let count = of_segments().map(|(count, _)| *count).max().unwrap_or(1);
         let time = of_segments().map(|(_, time)| *time).max().unwrap_or(0);
-        let copies = Some(Copies { count, slot, containers: Vec::new() });
+        let copies = Some(Copies { count, slot, containers: Vec::new(), returns_as: None });
         found.push(Found { time, copies, ..judge(segments) });
     }
     found

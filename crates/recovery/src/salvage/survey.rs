@@ -64,6 +64,8 @@ pub struct Survey {
     pub histories: Vec<History>,
     /// The packs that cannot be read, and the damaged objects of other packs.
     pub unread: Vec<Listed>,
+    /// The versions that cannot be read, under any name. Empty unless copies were found.
+    pub lost: BTreeSet<(ObjectPath, Version)>,
     pub addresses: Addresses,
 }
 
@@ -110,7 +112,7 @@ pub async fn survey(
         }
     }
     let mut histories = by_name(found, &map, &times);
-    note_unreadable(client, progress, &map, &mut histories).await?;
+    let lost = note_unreadable(client, progress, &map, &mut histories).await?;
     let total = histories.len();
     for (index, batch) in histories.chunks_mut(CONCURRENT_NAMES).enumerate() {
         let done = index * CONCURRENT_NAMES;
@@ -124,20 +126,23 @@ pub async fn survey(
         try_join_all(lookups).await?;
     }
     histories.retain(|history| !history.found.is_empty());
-    Ok(Survey { histories, unread, addresses })
+    Ok(Survey { histories, unread, lost, addresses })
 }
 
-/// Notes the versions in the plan of `drop-lost`. They cannot be read, so they make no other data needless.
+/// Notes the versions in the plan of `drop-lost`. They cannot be read, so they make no other data needless. Returns
+/// [`Survey::lost`].
 async fn note_unreadable(
     client: &Client,
     progress: &Progress,
     map: &ClusterMap,
     histories: &mut [History],
-) -> Result<(), Error> {
+) -> Result<BTreeSet<(ObjectPath, Version)>, Error> {
+    let mut lost = BTreeSet::new();
     let can_ask = progress.next_step().is_some_and(|step| !step.awaits_search());
     if !can_ask || histories.is_empty() {
-        return Ok(());
+        return Ok(lost);
     }
+    let has_copies = histories.iter().flat_map(|it| &it.found).any(|it| it.copies.is_some());
     let cluster = client.cluster();
     for partition in &map.partitions {
         let mut next = Some((BlobId::NONE, Losses::None));
@@ -148,11 +153,14 @@ async fn note_unreadable(
                 if let Ok(index) = histories.binary_search_by(|history| history.path.cmp(&path)) {
                     histories[index].unreadable.extend(version);
                 }
+                if has_copies && let Some(version) = version {
+                    lost.insert((path, version));
+                }
             }
             next = page.next;
         }
     }
-    Ok(())
+    Ok(lost)
 }
 
 fn by_name(

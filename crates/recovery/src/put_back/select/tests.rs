@@ -2,7 +2,7 @@ use super::{Verdict::*, *};
 use crate::salvage::{
     found::{
         UploadKey,
-        tests::{marked, part, unmarked, upload},
+        tests::{link, marked, part, unmarked, upload},
         uploads_in,
     },
     survey::RestoreTimes,
@@ -168,4 +168,24 @@ fn data_that_was_appended_and_then_re_encoded_is_kept_although_its_version_is_th
     blob.label.content = EncryptionMark::Plain.apply(content);
     let history = history(vec![marked(blob, FooterMark::Piece)], vec![entry]);
     assert_eq!(select(&history, Versioning::OFF, true), [Left(Reason::Piece)]);
+}
+
+#[test]
+fn a_renamed_upload_returns_unless_it_is_known_or_older_than_the_restored_state() {
+    let bucket = ContainerId::of(&"a".parse().unwrap(), &"c".parse().unwrap()).slot();
+    let renamed = |source: &Remains| {
+        let mut link = link(9, source);
+        link.extent.blob = model::BlobId::new(bucket, [9; 14]);
+        link
+    };
+    let verdicts = |blobs| {
+        let mut history = history(blobs, Vec::new());
+        add_renamed(&mut history);
+        select(&history, Versioning::Unlimited, true)
+    };
+    let writes = |blobs| verdicts(blobs).iter().filter(|it| **it == Write).count();
+    assert_eq!(writes(vec![renamed(&later(1))]), 1);
+    assert_eq!(writes(vec![later(1), renamed(&later(1))]), 1);
+    assert_eq!(writes(vec![renamed(&upload(1, 1..2))]), 0);
+    assert_eq!(writes(vec![link(9, &later(1))]), 0, "a copy in another bucket");
 }

@@ -47,7 +47,7 @@ pub(crate) fn part(blob: u8, number: u32, written: u64, mark: FooterMark) -> Rem
     marked(part, mark)
 }
 
-fn link(number: u8, source: &Remains) -> Remains {
+pub(crate) fn link(number: u8, source: &Remains) -> Remains {
     let mut link = source.clone();
     link.extent.blob = BlobId::new(Slot(7), [number; 14]);
     link
