@@ -6,6 +6,7 @@ Users, `s3` and `bucket` belong to `store`, which is the shared server without T
 
 import contextlib
 import os
+import subprocess
 
 import pytest
 
@@ -108,3 +109,15 @@ def s3(main):
 def bucket(main):
     """The name of a new bucket of `main`. It is deleted with the server's data."""
     return main.bucket()
+
+
+@pytest.fixture
+def exfat(tmp_path):
+    """A file system that ignores case. The test must declare that it needs `mounts` and `exfat`."""
+    image, top = tmp_path / "image", tmp_path / "exfat"
+    top.mkdir()
+    image.write_bytes(bytes(8 << 20))
+    subprocess.run(["mkfs.exfat", image], check=True)
+    subprocess.run(["mount", "-t", "exfat-fuse", "-o", "loop", image, top], check=True)
+    yield top
+    subprocess.run(["umount", "--lazy", top], check=True)

@@ -1,101 +1,23 @@
-"""Draws trees, buckets, keys and options, and compares `put -r` and `get -r` with a model.
+"""The command line and the console against `support.transfer_model`. `python/test_fsspec_model.py` adds fsspec."""
 
-`CAIRN_TEST_TRANSFER_SEEDS=500` runs more seeds.
-"""
-
-import os
+import io
 import random
-import shutil
-from collections.abc import Callable, Iterator
+import subprocess
+import tarfile
+from collections.abc import Callable
 from fnmatch import fnmatchcase
 from pathlib import Path
 
 import pytest
-from transfers import BUCKETS, DENIED, FAILURE, KEYS, Client, Entry, link, new_bucket, read_tree, write
+import requests
 
+from support.console import ConsoleSession, chosen, run_rounds
 from support.store import Store
+from support.transfer_model import SEEDS, Move, Route, Tree, assert_same_tree, download, plain_files, play, upload
+from support.transfers import DENIED, Client, policy_of, read_tree
+from support.waiting import TIMEOUT_SECONDS
 
-Tree = dict[str, Entry]
-
-# Each pair of bucket and key comes once in twelve seeds.
-SEEDS = int(os.environ.get("CAIRN_TEST_TRANSFER_SEEDS", "12"))
-ROUNDS = 3
-
-# Few names, so that they change their kind often. `-` and `.` sort before the slash, and `0` after it.
-NAMES = ["a", "a-", "a.tmp", "a0", "private", "-r", "é ü", "new\nline", "%2F*?"]
-FILE_MODES = [0o644, 0o600, 0o755, 0o400, 0o666, 0o4755]
-DIRECTORY_MODES = [0o755, 0o755, 0o700, 0o750, 0o1777]
 PATTERNS = ["*.tmp", "a/*", "a?", "*/private/*"]
-
-
-@pytest.fixture(autouse=True)
-def usual_umask() -> Iterator[None]:
-    before = os.umask(0o022)
-    yield
-    os.umask(before)
-
-
-def change(draw: random.Random, root: Path, outside: Path) -> None:
-    """Changes a mode, or removes an entry, or replaces it by one of any kind."""
-    directories = [""] + sorted(name for name in read_tree(root) if name.endswith("/"))
-    path = root / draw.choice(directories) / draw.choice(NAMES)
-    is_directory = path.is_dir() and not path.is_symlink()
-    if path.exists() and not path.is_symlink() and draw.random() < 0.4:
-        path.chmod(draw.choice(DIRECTORY_MODES if is_directory else FILE_MODES))
-        return
-    if is_directory:
-        shutil.rmtree(path)
-    else:
-        path.unlink(missing_ok=True)
-    kind = draw.choice(["file", "file", "file", "link", "directory", "nothing"])
-    if kind == "file":
-        write(path, draw.randbytes(draw.choice([0, 4, 4, 500])).hex(), draw.choice(FILE_MODES))
-    elif kind == "link":
-        link(path, draw.choice(["..", "a", "nowhere", str(outside)]))
-    elif kind == "directory":
-        path.mkdir()
-        path.chmod(draw.choice(DIRECTORY_MODES))
-
-
-def is_below(name: str, directory: str) -> bool:
-    return directory.endswith("/") and name.startswith(directory)
-
-
-def upload(source: Tree, bucket: Tree, excludes: Callable[[str], bool], delete: bool, may_delete: bool) -> int:
-    """Changes `bucket` as `put -r` does, and returns the exit code."""
-    included = {name: entry for name, entry in source.items() if not excludes(name)}
-    surplus = {name for name in bucket if delete and name not in included and not excludes(name)}
-    is_withheld = bool(surplus) and all(name.endswith("/") for name in included)
-    if is_withheld:
-        surplus = set()
-    has_conflict = False
-    for name in included:
-        rivals = [other for other in sorted(bucket) if is_below(other, name + "/") or other + "/" == name]
-        has_conflict |= bool(rivals) and rivals[0] not in surplus
-    for name, entry in included.items():
-        has_entries = any(other != name and is_below(other, name) for other in source)
-        if not has_entries or entry.mode != 0o755 or name in bucket:
-            bucket[name] = entry
-    if has_conflict or is_withheld:
-        return FAILURE
-    if surplus and not may_delete:
-        return DENIED
-    for name in surplus:
-        del bucket[name]
-    return 0
-
-
-def download(bucket: Tree, excludes: Callable[[str], bool], is_fenced: bool) -> tuple[Tree, int]:
-    """What `get -r` leaves in a new directory, and its exit code."""
-    included = {name: entry for name, entry in bucket.items() if not excludes(name)}
-    blocked = {name for name in included if any(is_below(name, other + "/") for other in included)}
-    denied = {name for name in included if is_fenced and "private/" in name}
-    saved = {}
-    for name in sorted(included.keys() - blocked - denied):
-        for end in (at + 1 for at, character in enumerate(name) if character == "/"):
-            saved.setdefault(name[:end], Entry("directory", mode=0o755))
-        saved[name] = included[name]._replace(mode=included[name].mode & ~0o6000)
-    return saved, FAILURE if blocked else DENIED if denied else 0
 
 
 def draw_exclusions(draw: random.Random) -> tuple[list[str], Callable[[str], bool]]:
@@ -114,42 +36,105 @@ def without_modes(tree: Tree) -> Tree:
     return {name: entry._replace(mode=0) for name, entry in tree.items()}
 
 
-@pytest.mark.parametrize("seed", range(SEEDS))
-def test_transfers_agree_with_the_model(store: Store, tmp_path: Path, seed: int) -> None:
-    draw = random.Random(seed)
-    key, bucket = KEYS[seed % len(KEYS)], new_bucket(store, list(BUCKETS)[seed % len(BUCKETS)])
-    operator, writer = Client(store, bucket), Client(store, bucket, key)
-    reader = operator if key == "uploader" else writer
-    prefix = draw.choice(["", "host/"])
-    url = f"s3://{bucket}/{prefix}"
-    source, mirror, outside = tmp_path / "source", tmp_path / "mirror", tmp_path / "outside"
-    write(source / "anchor")
-    outside.mkdir()
-    objects: Tree = {}
-    for number in range(ROUNDS):
-        for _ in range(15):
-            change(draw, source, outside)
-        options, excludes = draw_exclusions(draw)
-        delete = draw.random() < 0.6
-        options += ["--delete", "--yes"] * delete + draw.choice([[], ["--checksum"], ["--jobs=1"], ["--encrypt"]])
-        code = upload(read_tree(source), objects, excludes, delete, may_delete=key != "uploader")
-        before = operator.rows("list", bucket, "--versions", "--properties")
-        writer.run("put", "-r", url, source, *options, "--dry-run", code=0 if code == DENIED else code)
-        assert operator.rows("list", bucket, "--versions", "--properties") == before
-        writer.run("put", "-r", url, source, *options, code=code)
-        assert operator.names(bucket) == sorted(prefix + name for name in objects)
+class CommandLine(Route):
+    minds_clashes = True
 
-        options, excludes = draw_exclusions(draw)
-        expected, code = download(objects, excludes, is_fenced=key == "fenced")
-        reader.run("get", "-r", url, tmp_path / str(number), *options, code=code)
-        assert read_tree(tmp_path / str(number)) == expected
+    def __init__(self, store: Store, seed: int, directory: Path) -> None:
+        super().__init__(store, seed, directory)
+        self.client = Client(store, self.bucket, self.key)
+
+    def upload(self, source: Path) -> None:
+        options, excludes = draw_exclusions(self.draw)
+        delete = self.draw.random() < 0.6
+        options += ["--delete", "--yes"] * delete + self.draw.choice([[], ["--checksum"], ["--jobs=1"], ["--encrypt"]])
+        code = upload(read_tree(source), self.objects, excludes, delete, may_delete=self.key != "uploader")
+        before = self.operator.rows("list", self.bucket, "--versions", "--properties")
+        self.client.run("put", "-r", self.url, source, *options, "--dry-run", code=0 if code == DENIED else code)
+        assert self.operator.rows("list", self.bucket, "--versions", "--properties") == before
+        self.client.run("put", "-r", self.url, source, *options, code=code)
+
+    def move(self, move: Move) -> bool:
+        options = ["-r"] * move.source.endswith("/") + ["--overwrite"] * move.overwrite
+        command = [self.client.binary, "mv", self.url + move.source, self.url + move.target, *options]
+        return subprocess.run(command, env=self.client.environment, timeout=TIMEOUT_SECONDS).returncode == 0
+
+    def check_download(self, target: Path) -> None:
+        reader = self.operator if self.key == "uploader" else self.client
+        options, excludes = draw_exclusions(self.draw)
+        expected, code = download(self.objects, excludes, is_fenced=self.key == "fenced")
+        reader.run("get", "-r", self.url, target, *options, code=code)
+        assert_same_tree(target, expected)
 
         # The mirror keeps its own modes, and what it has of names in conflict.
-        expected, code = download(objects, lambda _: False, is_fenced=False)
+        expected, code = download(self.objects)
         if code == 0:
-            before = read_tree(mirror)
-            planned = operator.rows("get", "-r", url, mirror, "--delete", "--dry-run")[-1]
+            mirror = self.directory / "mirror"
+            before, words = read_tree(mirror), ["get", "-r", self.url, mirror, "--delete"]
+            planned = self.operator.rows(*words, "--dry-run")[-1]
             assert read_tree(mirror) == before
-            assert operator.rows("get", "-r", url, mirror, "--delete", "--yes")[-1] == planned | {"dry_run": False}
+            assert self.operator.rows(*words, "--yes")[-1] == planned | {"dry_run": False}
             assert without_modes(read_tree(mirror)) == without_modes(expected)
-    assert list(outside.iterdir()) == []
+
+
+class Console(Route):
+    def __init__(self, store: Store, seed: int, directory: Path) -> None:
+        super().__init__(store, seed, directory)
+        name, password = None, None
+        if self.key != "operator":
+            # The console takes no access key, so a user gets the same rights.
+            name = f"default:{self.bucket}"
+            password = store.user(name, "member").password
+            store.cairn("iam", "policy", "put", name, "-", input=policy_of(self.bucket, self.key).encode())
+            store.cairn("iam", "user", "set", name, "--attach", self.bucket)
+        self.session = ConsoleSession(store, name, self.bucket, password)
+        self.session.params = {"account": "default", "container": self.bucket}
+
+    def upload(self, source: Path) -> None:
+        for name, entry in plain_files(source).items():
+            taken = self.draw.choice(["", "replace", "replace"])
+            fields = {"name": self.prefix + name, "size": len(entry.data), "taken": taken}
+            response = self.session.upload("begin", modified=1, **fields)
+            if "name" in response:
+                response = self.session.upload("whole", entry.data, **fields)
+            if name in self.objects and not taken:
+                assert response == {"exists": True}
+            else:
+                assert response == {}
+                self.objects[name] = entry
+
+    def move(self, move: Move) -> bool:
+        source, target = self.prefix + move.source, self.prefix + move.target
+        fields = {"prefix": split(source)[0], "to_prefix": split(target)[0], "to_name": split(target)[1]}
+        if move.overwrite:
+            fields["taken"] = "replace"
+        outcome = run_rounds(self.session, "move", [chosen(source)], **fields)
+        assert outcome.status < 500
+        return outcome.status < 400 and not outcome.failures
+
+    def check_download(self, target: Path) -> None:
+        try:
+            response = self.session.post("tar", {"chosen": [chosen(self.prefix)]}, params={"prefix": self.prefix})
+            response.raise_for_status()
+        except requests.RequestException:
+            assert not all(map(self.may_read, self.objects))
+            return
+        with tarfile.open(fileobj=io.BytesIO(response.content)) as tar:
+            files = {member.name: file.read() for member in tar if (file := tar.extractfile(member))}
+        assert files == self.readable_data()
+
+
+def split(name: str) -> tuple[str, str]:
+    """The folder of a file or a folder, and its own name."""
+    parent, slash, last = name.removesuffix("/").rpartition("/")
+    return parent + slash, last
+
+
+@pytest.mark.parametrize("seed", range(SEEDS))
+def test_the_command_line_agrees_with_the_model(store: Store, tmp_path: Path, seed: int) -> None:
+    play(CommandLine(store, seed, tmp_path))
+
+
+# Four seeds have each kind of key and of bucket.
+@pytest.mark.parametrize("seed", range(SEEDS // 3))
+def test_the_console_agrees_with_the_model(store: Store, tmp_path: Path, seed: int) -> None:
+    play(Console(store, seed, tmp_path))

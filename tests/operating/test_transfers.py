@@ -6,9 +6,9 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from transfers import DENIED, FAILURE, NOT_FOUND, USAGE, Client, link, mode_of, new_bucket, read_tree, write
 
 from support.store import Store
+from support.transfers import DENIED, FAILURE, NOT_FOUND, USAGE, Client, link, mode_of, new_bucket, read_tree, write
 from support.waiting import TIMEOUT_SECONDS
 
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root gives files to other users")
@@ -34,6 +34,43 @@ def test_two_files_after_a_folder_are_refused(cli: Client, name: str) -> None:
         for url in (f"s3://{name}/", f"s3://{name}"):
             assert "takes one file" in cli.run(verb, url, "a.jpg", "b.jpg", code=USAGE).stderr
     assert (cli.run("get", f"s3://{name}/a.jpg").stdout, Path("b.jpg").read_text()) == ("cat", "dog")
+
+
+def test_two_matches_of_a_pattern_are_refused(cli: Client, name: str) -> None:
+    for file in "a.jpg", "b.jpg", "d/a.jpg", "e/a.jpg":
+        write(Path(file), file)
+    cli.run("put", name, "a.jpg", "./a.jpg")
+    for verb in "put", "get":
+        for matches in ("a.jpg", "b.jpg"), ("./a.jpg", "./b.jpg"), ("d/a.jpg", "e/a.jpg"):
+            assert f"s3://{name}/{' '.join(matches)}" in cli.run(verb, name, *matches, code=USAGE).stderr
+    assert (cli.names(name), cli.run("get", name, "a.jpg").stdout) == (["a.jpg"], "a.jpg")
+    assert Path("b.jpg").read_text() == "b.jpg"
+    for words in [(name, "a.jpg", "a.jpg"), (name, "a.jpg", "d/a.jpg"), (f"s3://{name}/a.jpg", "b.jpg")]:
+        cli.run("put", *words)
+    assert cli.run("get", name, "a.jpg").stdout == "b.jpg"
+
+
+@pytest.mark.needs("mounts", "exfat")
+def test_names_that_a_file_system_merges_are_reported(cli: Client, name: str, exfat: Path) -> None:
+    files = ["D/x", "d/x", "d/y", "É", "é", "other", *(f"{letter}{n}" for letter in "Ff" for n in range(4))]
+    for file in files:
+        # Neither the size nor the time tells the files apart.
+        os.utime(write(Path("in", file), file.ljust(5)), (1e9, 1e9))
+    cli.run("put", "-r", name, "in")
+    for _ in range(2):
+        rows = cli.rows("get", "-r", name, exfat / "out", "--jobs", 16, code=FAILURE)
+        failed = [row["object"] for row in rows if row.get("outcome") == "failed"]
+        saved = {file: entry.data for file, entry in read_tree(exfat / "out").items() if entry.kind == "file"}
+        assert saved == {file: file.ljust(5).encode() for file in files if file not in failed} and len(saved) >= 7
+
+    cli.run("get", f"s3://{name}/F0", exfat)
+    assert "spelled differently" in cli.run("get", f"s3://{name}/f0", exfat, code=FAILURE).stderr
+    cli.run("get", f"s3://{name}/F0", exfat)
+
+    # The old spelling counts as surplus, but it is the only file.
+    write(exfat / "mirror/X")
+    cli.run("get", "-r", f"s3://{name}/D", exfat / "mirror", "--delete", "--yes", code=FAILURE)
+    assert os.listdir(exfat / "mirror") == ["X"]
 
 
 def test_an_open_descriptor_gets_the_data_alone(cli: Client, name: str) -> None:
@@ -127,7 +164,7 @@ def test_denials_fail_only_their_own_names(store: Store, cli: Client, name: str)
 def test_a_file_that_is_left_out_fails_the_command(cli: Client, name: str) -> None:
     write(Path("in/z"))
     os.mkfifo("in/pipe")
-    assert "in/pipe" in cli.run("put", "-r", name, "in", code=FAILURE).stderr
+    assert cli.run("put", "-r", name, "in", code=FAILURE).stderr.count("in/pipe") == 1
     assert cli.names(name) == ["z"]
     cli.run("put", "-r", name, "in", "--exclude", "pipe")
 
@@ -201,8 +238,9 @@ def test_delete_asks_at_a_terminal(cli: Client, name: str) -> None:
 def test_a_dry_run_names_its_work_and_changes_nothing(cli: Client, name: str) -> None:
     cli.run("put", name, "old", write(Path("in/new")))
     assert cli.run("put", "-r", name, "in", "--delete", "--dry-run").stdout.splitlines() == [
-        "would store in/new", "would delete old", f"would store 1 file (4 B) in {name}; 1 to delete"]
+        f"would store in/new as s3://{name}/new", f"would delete s3://{name}/old",
+        f"would store 1 file (4 B) in {name}; 1 to delete"]
     assert "would store" in cli.run("put", name, "new", "in/new", "--dry-run").stdout
-    assert "would download" in cli.run("get", name, "old", "file", "--dry-run").stdout
-    assert "would save old" in cli.run("get", "-r", name, "out", "--dry-run").stdout
+    assert "would save" in cli.run("get", name, "old", "file", "--dry-run").stdout
+    assert f"would save s3://{name}/old to out/old" in cli.run("get", "-r", name, "out", "--dry-run").stdout
     assert (cli.names(name), os.listdir()) == (["old"], ["in"])

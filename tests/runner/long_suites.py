@@ -161,7 +161,7 @@ SUITES = {
     "sites": [pytest("sites", "--timeout=1800", "python git", variables=FULL_SIZE, in_memory=True)],
     "import": [pytest("import", "--timeout=1800", "python-import minio mc openssl", in_memory=True)],
     "browser": [pytest("console/browser", "--timeout=900", "python chromium fonts")],
-    "python": [Step("python/run")],
+    "python": [Step("python/run", optional_tools="mounts exfat")],
     "object-store": [Step("cargo test --locked --manifest-path ../crates/object-store/Cargo.toml", "curl",
                           variables={"CARGO_TARGET_DIR": str(TARGET / "object-store")})],
     "publishing": [Step(f"{PYTHON} packaging/publishing.py", "git")],

@@ -228,6 +228,7 @@ TOOLS = {
     "binutils": programs("objcopy readelf", "binutils"),
     "ceph": programs("radosgw ceph-mon ceph-osd"),
     "dpkg": programs("dpkg-deb", "dpkg"),
+    "exfat": programs("mkfs.exfat mount.exfat-fuse", "exfatprogs exfat-fuse", fuse),
     "faketime": Tool("libfaketime", faketime_library, lambda: {"CAIRN_TEST_FAKETIME": str(faketime_library())}),
     "fonts": Tool("fonts-dejavu-core", lambda: glob.glob("/usr/share/fonts/**/DejaVuSans.ttf", recursive=True)),
     "javascript": Tool(prepare=javascript),

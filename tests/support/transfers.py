@@ -1,4 +1,4 @@
-"""What the tests of `cairn object put` and `get` share: buckets, keys, and trees of files."""
+"""What the tests of transfers share: buckets, keys, and trees of files."""
 
 import json
 import os
@@ -59,14 +59,21 @@ def login(store: Store, bucket: str, key: str) -> dict[str, str]:
         created = store.json("key", "create", "--bucket", bucket)
         access_key, secret_key = created["access_key"], created["secret_key"]
     else:
-        arn = f"arn:aws:s3:::{bucket}"
-        actions = ["s3:PutObject", "s3:ListBucket"] if key == "uploader" else ["s3:*"]
-        statements = [{"Effect": "Allow", "Action": actions, "Resource": [arn, f"{arn}/*"]},
-                      {"Effect": "Deny", "Action": "s3:GetObject", "Resource": f"{arn}/*private/*"}]
-        policy = json.dumps({"Version": "2012-10-17", "Statement": statements})
-        user = store.user("default:transfers", "writer").with_new_key(policy=policy)
+        user = store.user("default:transfers", "writer").with_new_key(policy=policy_of(bucket, key))
         access_key, secret_key = user.access_key, user.secret_key
     return {"CAIRN_ADDRESS": store.ready["address"], "CAIRN_ACCESS_KEY": access_key, "CAIRN_SECRET_KEY": secret_key}
+
+
+def policy_of(bucket: str, key: str) -> str:
+    """The rights of each kind of key but the operator's."""
+    arn = f"arn:aws:s3:::{bucket}"
+    actions = {"bucket": "GetObject PutObject DeleteObject ListBucket", "uploader": "PutObject ListBucket",
+               "fenced": "*"}
+    statements = [{"Effect": "Allow", "Action": [f"s3:{action}" for action in actions[key].split()],
+                   "Resource": [arn, f"{arn}/*"]}]
+    if key == "fenced":
+        statements.append({"Effect": "Deny", "Action": "s3:GetObject", "Resource": f"{arn}/*private/*"})
+    return json.dumps({"Version": "2012-10-17", "Statement": statements})
 
 
 def new_bucket(store: Store, kind: str = "plain") -> str:
