@@ -139,3 +139,13 @@ def test_bad_input_is_rejected_and_stores_nothing(fs, box, call, error, words):
     with pytest.raises(error, match=words):
         call(fs)
     assert list(box) == []
+
+
+@pytest.mark.needs("mounts", "exfat")
+@pytest.mark.parametrize("other", ["D/x", "d/X"])
+def test_a_download_merges_no_names(fs, exfat, other):
+    fs.pipe({f"box/{other}": b"first", "box/d/x": b"second"})
+    with pytest.raises(FileExistsError, match="spelled differently"):
+        fs.get("box/", f"{exfat}/", recursive=True)
+    fs.get_file(f"box/{other}", exfat / other)
+    assert (exfat / other).read_bytes() == b"first"

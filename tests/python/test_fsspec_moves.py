@@ -1,7 +1,10 @@
 """Copies and moves lose no data, even if a target is also a source, or a source changes."""
 
 import random
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from datetime import UTC, datetime, timedelta
+from itertools import count, takewhile
 
 import cairn
 import pytest
@@ -65,35 +68,25 @@ def test_lists_of_names_move_as_if_at_once(fs, box, seed):
     assert contents(box) == dict(zip(targets, sources, strict=True))
 
 
-@pytest.mark.parametrize("moment", ["object.link", "object.show"], ids=["after the link", "before the deletion"])
-@pytest.mark.parametrize(("append", "expected"), [(False, "new"), (True, "anew")])
-def test_a_change_during_a_move_is_moved_too(fs, box, monkeypatch, moment, append, expected):
-    fill(fs, ["a"])
-    call, awaited = type(box._call).__call__, ["object.link", moment][: 1 + (moment != "object.link")]
-
-    def call_and_change(caller, called, /, *arguments, **keywords):
-        result = call(caller, called, *arguments, **keywords)
-        if awaited[:1] == [called] and awaited.pop(0) and not awaited:
-            box.put("a", b"new", append=append)
-        return result
-
-    monkeypatch.setattr(type(box._call), "__call__", call_and_change)
-    fs.mv("box/a", "box/b")
-    assert contents(box) == {"b": expected}
+def test_no_append_is_lost_during_moves(fs, box):
+    with ThreadPoolExecutor() as pool:
+        writer = pool.submit(lambda: [box.put("log", b"%d " % number, append=True) for number in range(30)])
+        for number in takewhile(lambda _: not writer.done(), count()):
+            with suppress(FileNotFoundError, cairn.Conflict):
+                fs.mv(["box/log"], [f"box/moved{number}"])
+        writer.result()
+    assert sorted(map(int, "".join(contents(box).values()).split())) == list(range(30))
 
 
-def test_a_source_that_keeps_changing_stays(fs, box, monkeypatch):
-    fill(fs, ["a"])
-    link = cairn.Container.link
-
-    def link_and_append(*arguments, **keywords):
-        link(*arguments, **keywords)
-        box.put("a", b"+", append=True)
-
-    monkeypatch.setattr(cairn.Container, "link", link_and_append)
-    with pytest.raises(cairn.Conflict, match="copied but not deleted"):
-        fs.mv("box/a", "box/b")
-    assert box.read("a") == b"a+++"
+def test_a_rename_overwrites_only_on_request(client, fs, box):
+    other = client.container("other")
+    other.create()
+    fill(fs, ["a", "b"])
+    with pytest.raises(cairn.AlreadyExists):
+        box.rename("a", "b")
+    assert box.rename("a", "b", overwrite=True) == box.stat("b").version
+    fs.mv("box/b", "other/c")
+    assert (contents(box), contents(other)) == ({}, {"c": "a"})
 
 
 @pytest.mark.parametrize("versioning", ["disabled", "unlimited"])

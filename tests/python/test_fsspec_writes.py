@@ -86,6 +86,77 @@ def test_a_file_is_stored_while_another_error_is_handled(fs):
     assert fs.find("box") == ["box/a", "box/b", "box/report"]
 
 
+@pytest.mark.parametrize("cache", ["simplecache", "filecache"])
+@pytest.mark.parametrize("mode", ["w", "wb"])
+def test_a_failed_write_through_a_cache_stores_nothing(fs, options, tmp_path, cache, mode):
+    def opened(name, mode):
+        chained = {"cairn": options, cache: {"cache_storage": str(tmp_path)}}
+        return fsspec.open(f"{cache}::cairn://box/{name}", mode, **chained)
+
+    def write(name):
+        with opened(name, "w") as file:
+            file.write("complete")
+
+    @contextlib.contextmanager
+    def reporting():
+        try:
+            yield
+        except KeyError:
+            with opened("report", "w") as file:
+                file.write("complete")
+            raise
+
+    write("a")
+    with pytest.raises(KeyError), reporting(), contextlib.ExitStack() as stack:
+        stack.callback(write, "callback")
+        with opened("a", mode) as file:
+            file.write("half" if mode == "w" else b"half")
+            raise KeyError
+    assert fs.cat("box/*") == {f"box/{name}": b"complete" for name in ["a", "callback", "report"]}
+    with opened("a", "r") as file:
+        assert file.read() == "complete"
+
+
+@pytest.mark.parametrize("settings", [
+    [], ["--versioning", "unlimited"], ["--lock", "--retention-mode", "compliance", "--retention-days", "1"],
+], ids=["plain", "versioned", "locked"])
+@pytest.mark.parametrize("encrypt", [False, True])
+def test_a_key_appends_to_any_object(server, make_key, client, fs, settings, encrypt):
+    bucket = client.container("logs")
+    server.cairn("bucket", "create", "logs", "-a", bucket.account, *settings)
+    app, large = type(fs)(**make_key("--bucket", "logs")), os.urandom(9 << 20)
+
+    def append(name, data):
+        with app.open(f"logs/{name}", "ab") as file:
+            file.write(data)
+
+    bucket.put("a", b"0", media_type="a/b", properties={"p": "1"}, tags={"t": "2"}, encrypt=encrypt,
+               headers={"cache-control": "no-cache"})
+    before = bucket.stat("a")
+    append("a", large)
+    with pytest.raises(KeyError), app.open("logs/a", "ab") as file:
+        file.write(b"half")
+        raise KeyError
+    assert bucket.read("a") == b"0" + large
+    for kept in "media_type", "properties", "tags", "headers", "policy", "encrypted":
+        assert getattr(bucket.stat("a"), kept) == getattr(before, kept)
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(append, ["new"] * 4, [b"1", b"2", b"3", b"4"]))
+    assert bytes(sorted(bucket.read("new"))) == b"1234"
+
+
+def test_an_append_is_encrypted_where_the_bucket_asks_for_that(main, bucket):
+    rules = {"Rules": [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}]}
+    main.s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration=rules)
+    fs = fsspec.filesystem("cairn", address=main.store.ready["address"], access_key_id=main.access_key,
+                           secret_access_key=main.secret_key, skip_instance_cache=True)
+    for text in "12":
+        with fs.open(f"{bucket}/a", "a") as file:
+            file.write(text)
+    assert main.read(bucket, "a") == b"12"
+    assert main.s3.head_object(Bucket=bucket, Key="a")["ServerSideEncryption"] == "AES256"
+
+
 def test_a_generator_that_is_closed_stores_its_file(fs):
     def writing():
         with fs.open("box/a", "w") as file:

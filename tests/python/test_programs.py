@@ -48,6 +48,20 @@ def test_a_failed_write_of_pandas_keeps_the_old_object(key, box, monkeypatch, na
     assert box.read(name) == b"old"
 
 
+def test_a_failed_write_of_pandas_through_a_cache_keeps_the_old_object(key, box):
+    box.put("a.csv", b"old")
+    with pytest.raises(KeyError):
+        FRAME.assign(last=Unprintable()).to_csv("simplecache::cairn://box/a.csv", storage_options={"cairn": key})
+    assert box.read("a.csv") == b"old"
+
+
+def test_pandas_appends_in_a_versioned_bucket(key, box):
+    box.configure(versioning="unlimited")
+    for _ in range(2):
+        FRAME.to_csv("cairn://box/a.csv", mode="a", header=False, storage_options=key)
+    assert box.read("a.csv").decode() == 2 * FRAME.to_csv(header=False)
+
+
 def test_pandas_reports_a_wrong_secret(key):
     with pytest.raises(PermissionError, match="access key"):
         pd.read_csv("cairn://box/a.csv", storage_options=key | {"secret_access_key": "mistyped-secret"})

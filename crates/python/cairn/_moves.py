@@ -1,4 +1,4 @@
-"""The order of a file system's copies and moves, and the move of one object."""
+"""The order of a file system's copies and moves."""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable
@@ -7,11 +7,7 @@ from typing import Any, NamedTuple
 
 from fsspec import AbstractFileSystem  # type: ignore[import-not-found, import-untyped, unused-ignore]
 
-from .container import Container
-from .errors import Conflict, Invalid, NoSuchObject, PreconditionFailed
-
-# How often an object that changes during its move is copied.
-MAX_ATTEMPTS = 3
+from .errors import Invalid
 
 
 class Pair(NamedTuple):
@@ -71,22 +67,3 @@ def parents(paths: Iterable[str]) -> set[str]:
         while (path := path.rpartition("/")[0]) and path not in found:
             found.add(path)
     return found
-
-
-def move_object(bucket: Container, name: str, to: Container, new_name: str) -> None:
-    """Links an object, and deletes the source only if it is still what was linked."""
-    for _ in range(MAX_ATTEMPTS):
-        linked = bucket.stat(name)
-        bucket.link(name, new_name, to=to, expires=linked.expires, autocreate=False)
-        # An append keeps the version. No condition covers tags or the exact time, so those are compared here.
-        second = int(linked.modified.timestamp())
-        conditions = [{"Version": linked.version}, {"Size": linked.size}, {"Modified": second}]
-        try:
-            if bucket.stat(name) == linked:
-                bucket._call("object.delete_if", name=name, conditions=conditions)
-                return
-        except PreconditionFailed:
-            continue
-        except NoSuchObject:
-            return
-    raise Conflict(f"{name} keeps changing, so it was copied but not deleted: move it when nothing writes to it")

@@ -10,7 +10,7 @@ from typing import Any, cast
 from fsspec import AbstractFileSystem  # type: ignore[import-not-found, import-untyped, unused-ignore]
 
 from ._hints import check_hints
-from ._moves import Pair, check_distinct, check_one_to_one, move_object, parents, planned
+from ._moves import Pair, check_distinct, check_one_to_one, parents, planned
 from .answers import ObjectEntry
 from .client import Client
 from .container import Container
@@ -255,7 +255,8 @@ class Paths(AbstractFileSystem):  # type: ignore[misc]
 
     def _move_unless_directory(self, pair: Pair) -> bool:
         try:
-            move_object(*self._object(pair.source), *self._object(pair.target))
+            (bucket, name), (to, new_name) = self._object(pair.source), self._object(pair.target)
+            bucket.rename(name, new_name, to=to, overwrite=True)
         except (NoSuchObject, IsADirectoryError):
             if not self.isdir(pair.source):
                 raise
@@ -266,7 +267,7 @@ class Paths(AbstractFileSystem):  # type: ignore[misc]
         (bucket, name), (to, new_name) = self._split(directory.source), self._split(directory.target)
         if name and new_name:
             with suppress(NoSuchObject):
-                move_object(bucket, f"{name}/", to, f"{new_name}/")
+                bucket.rename(f"{name}/", f"{new_name}/", to=to, overwrite=True)
         elif name:
             bucket.delete_many([f"{name}/"])
 

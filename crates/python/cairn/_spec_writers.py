@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 from fsspec.transaction import Transaction  # type: ignore[import-not-found, import-untyped, unused-ignore]
 
 from . import _unclosed
+from ._appends import Appender
 from ._failures import is_cleaning_up_after, is_failure
 from ._paths import advised
 from .errors import Error
@@ -24,7 +25,7 @@ class FileWriter(io.BufferedIOBase):
     This wraps `Writer` because pandas 2 takes an `io.BufferedWriter` for a local file, and writes to its name.
     """
 
-    def __init__(self, path: str, mode: str, writer: Writer, autocommit: bool) -> None:
+    def __init__(self, path: str, mode: str, writer: Writer | Appender, autocommit: bool) -> None:
         self.path, self.mode = path, mode
         self.is_dropped = False
         self._writer, self._autocommit = writer, autocommit

@@ -9,8 +9,6 @@ import weakref
 from collections.abc import Callable
 from typing import Any, Protocol, TextIO
 
-from .files import Writer
-
 
 class UnclosedFile(Protocol):
     path: str
@@ -22,7 +20,7 @@ class UnclosedFile(Protocol):
 
 
 # The key also keeps the writer out of its file's garbage. A writer that is collected stores nothing.
-_open: dict[Writer, weakref.ref[UnclosedFile]] = {}
+_open: dict[object, weakref.ref[UnclosedFile]] = {}
 
 # The thread that is collecting cycles, and the calls that wait for the end of that.
 _collector: int | None = None
@@ -31,13 +29,13 @@ _waiting: list[Callable[[], None]] = []
 _lost: list[str] = []
 
 
-def remember(writer: Writer, file: UnclosedFile) -> None:
+def remember(writer: object, file: UnclosedFile) -> None:
     if _on_collection not in gc.callbacks:
         gc.callbacks.append(_on_collection)
     _open[writer] = weakref.ref(file)
 
 
-def forget(writer: Writer) -> bool:
+def forget(writer: object) -> bool:
     """Returns whether this process had still to store the file."""
     return _open.pop(writer, None) is not None
 

@@ -1,19 +1,20 @@
 """`cairn://BUCKET/NAME` for fsspec, and so for pandas and pyarrow. Only this part of the package needs fsspec."""
 
 import os
-import shutil
 import uuid
-from collections.abc import Iterator
-from contextlib import closing, contextmanager
-from pathlib import Path
-from typing import IO, Any
+from contextlib import closing
+from typing import IO, Any, cast
 from weakref import WeakValueDictionary
 
 from fsspec.callbacks import DEFAULT_CALLBACK  # type: ignore[import-not-found, import-untyped, unused-ignore]
 from fsspec.compression import compr  # type: ignore[import-not-found, import-untyped, unused-ignore]
 from fsspec.core import get_compression  # type: ignore[import-not-found, import-untyped, unused-ignore]
 
+from ._appends import Appender
+from ._failures import failure_of_cached_write
 from ._hints import check_hints, without_hints
+from ._local_files import Spellings, local_file
+from ._options import PutOptions
 from ._paths import Paths, advised
 from ._ranges import OpenVersion, concurrently
 from ._spec_files import FileReader
@@ -102,7 +103,10 @@ class CairnFileSystem(Paths):
         if mode == "xb" and self.isfile(path):
             raise ObjectExists(f"{path} exists: choose another name, or replace it with the mode w")
         options = without_hints(options) | {"autocreate": False}
-        options |= {"ab": {"append": True}, "xb": {"if_absent": True}}.get(mode, {})
+        if mode == "ab":
+            return FileWriter(path, mode, Appender(bucket, name, cast(PutOptions, options)), autocommit)
+        if mode == "xb":
+            options["if_absent"] = True
         return FileWriter(path, mode, bucket.open(name, "wb", **options), autocommit)
 
     def _locate(self, path: str, version: int | None, ranges: list[slice]) -> OpenVersion:
@@ -163,13 +167,21 @@ class CairnFileSystem(Paths):
         versions = dict(zip(ranges, concurrently(locate, ranges, self.max_concurrency), strict=True))
         return list(concurrently(read, wanted, self.max_concurrency))
 
+    def get(
+        self, rpath: Any, lpath: Any, recursive: bool = False, callback: Any = DEFAULT_CALLBACK,
+        maxdepth: int | None = None, **options: Any,
+    ) -> None:
+        super().get(rpath, lpath, recursive, callback, maxdepth, _spellings=Spellings(), **options)
+
     def get_file(
         self, rpath: str, lpath: Any = None, callback: Any = DEFAULT_CALLBACK, outfile: IO[bytes] | None = None,
-        version: int | None = None, **hints: Any,
+        version: int | None = None, _spellings: Spellings | None = None, **hints: Any,
     ) -> None:
         """Downloads to an open file, or to a path, which gets the data only once that is complete and synced."""
         check_hints(hints)
         target = lpath if outfile is None else outfile
+        if isinstance(target, str | os.PathLike):
+            (_spellings or Spellings()).check(self._strip_protocol(rpath), target)
         try:
             located = self._locate(rpath, version, [slice(None)])
         except (NoSuchObject, IsADirectoryError):
@@ -179,7 +191,7 @@ class CairnFileSystem(Paths):
             return
         callback.set_size(located.info.size)
         pieces = located.pieces(slice(None), self.max_concurrency)
-        with advised(rpath), closing(located), closing(pieces), _local_file(target) as file:
+        with advised(rpath), closing(located), closing(pieces), local_file(target) as file:
             for piece in pieces:
                 file.write(piece)
                 callback.relative_update(len(piece))
@@ -194,6 +206,11 @@ class CairnFileSystem(Paths):
     ) -> None:
         if os.path.isdir(lpath):
             self.makedirs(rpath, exist_ok=True)
+            return
+        if (failure := failure_of_cached_write()) is not None:
+            failure.add_note(f"cairn://{self._strip_protocol(rpath)} was not stored")
+            # The cache would serve the fragment to its readers.
+            os.remove(lpath)
             return
         with open(lpath, "rb") as source:
             # Pipes and the files of /proc have the size 0.
@@ -227,27 +244,3 @@ def _file_mode(mode: str) -> str:
     if mode not in ("overwrite", "create"):
         raise Invalid(f"the mode must be 'overwrite' or 'create', not {mode!r}")
     return "xb" if mode == "create" else "wb"
-
-
-@contextmanager
-def _local_file(target: str | os.PathLike[str] | IO[bytes]) -> Iterator[IO[bytes]]:
-    if not isinstance(target, str | os.PathLike):
-        yield target
-    elif os.path.exists(target) and not os.path.isfile(target):
-        # A pipe or a device must not be replaced.
-        with open(target, "wb") as file:
-            yield file
-    else:
-        path = Path(target).resolve()
-        path.parent.mkdir(parents=True, exist_ok=True)
-        partial = path.with_name(f".cairn-{uuid.uuid4().hex}")
-        try:
-            with partial.open("xb") as file:
-                if path.exists():
-                    shutil.copymode(path, partial)
-                yield file
-                file.flush()
-                os.fsync(file.fileno())
-            partial.replace(path)
-        finally:
-            partial.unlink(missing_ok=True)

@@ -179,6 +179,18 @@ class Objects:
         )
         return int(linked["version"])
 
+    def rename(self, name: str, new_name: str, *, to: "Objects | None" = None, overwrite: bool = False) -> int:
+        """Moves an object within this container, atomically, or to another one. Returns its new version.
+
+        Without `overwrite`, an existing target raises `AlreadyExists`.
+        """
+        to = self if to is None else to
+        renamed = self._call(
+            "object.rename", name=name, to_account=to.account, to_container=to.name, to_name=new_name,
+            overwrite=overwrite,
+        )
+        return int(renamed)
+
     def truncate(self, name: str, size: int, *, version: int | None = None) -> None:
         """Truncates an object to `size` bytes."""
         self._call("object.truncate", name=name, size=size, version=version)

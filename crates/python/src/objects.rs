@@ -6,7 +6,7 @@ use crate::{
 };
 use client::{
     AccountName, Client, Condition, ContainerName, Description, Error, GetObject, Object,
-    ObjectName, PutObject, Source, requests::TrustLevel, types::Timings,
+    ObjectName, Overwrite, PutObject, Source, requests::TrustLevel, types::Timings,
 };
 use serde_json::{Value, json};
 use std::path::PathBuf;
@@ -29,13 +29,15 @@ pub async fn call(call: &str, client: &Client, arguments: &Arguments) -> Result<
         "delete" => {
             json!(with!(client.delete_object(account, container, name), arguments, version).await?)
         }
-        "delete_if" => {
-            let mut remove = client.remove_object(account, container, name);
-            for condition in arguments.get::<Vec<Condition>>("conditions")? {
-                remove = remove.condition(condition);
-            }
-            remove.await?;
-            Value::Null
+        "rename" => {
+            let overwrite = match arguments.get("overwrite")? {
+                true => Overwrite::Always,
+                false => Overwrite::Never,
+            };
+            let rename = client
+                .rename_object(account, container, name, &arguments.get("to_name")?)
+                .to_container(&arguments.get("to_account")?, &arguments.get("to_container")?);
+            json!(rename.overwrite(overwrite).await?.version)
         }
         "touch" => {
             json!(with!(client.touch_object(account, container, name), arguments, version).await?)
