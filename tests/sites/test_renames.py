@@ -13,6 +13,10 @@ def names(site):
     return site.admin.keys(BUCKET)
 
 
+def contents(site):
+    return {name: site.admin.read(BUCKET, name) for name in names(site)}
+
+
 @pytest.mark.parametrize("mode", ["mirror", "copy"])
 def test_an_old_name_stays_while_its_new_name_fails_and_other_deletions_go_on(sites, mode):
     a, b = sites
@@ -38,9 +42,9 @@ def test_an_old_name_stays_while_its_new_name_fails_and_other_deletions_go_on(si
         assert (status["queued"], names(b)) == (0, list(objects)), status
 
     eventually(only_failures_remain, 60)
-    assert {name: b.admin.read(BUCKET, name) for name in objects} == objects
+    assert contents(b) == objects
 
     b.cairn("bucket", "set", BUCKET, "--quota", "1GiB")
     a.catch_up()
     renamed = {"a": "last", "log.1": "log", "log.2": "log.1", "z": "first"}
-    assert {name: b.admin.read(BUCKET, name) for name in names(b)} == {new: objects[old] for new, old in renamed.items()}
+    assert contents(b) == {new: objects[old] for new, old in renamed.items()}

@@ -63,6 +63,9 @@ class History:
         self.store = store
         self.prefix = os.urandom(4).hex()
         self.operations: dict[str, list[Operation]] = {f"{self.prefix}/{number}": [] for number in range(OBJECTS)}
+        # Two more names, between which an object is renamed. Their requests form one history.
+        self.pair = [f"{self.prefix}/pair/{number}" for number in range(2)]
+        self.pair_operations: list[Operation] = []
         # The MD5 of the data behind each ETag.
         self.digests: dict[str, str] = {}
         # The host and the outcome of each request that failed.
@@ -71,7 +74,7 @@ class History:
     def step(self, host: int, timeout: float) -> None:
         """Makes a random request."""
         client, name = Client(self, host, timeout), random.choice(list(self.operations))
-        match random.choice("get get put put delete list swap swap multipart".split()):
+        match random.choice("get get put put delete list swap swap multipart rename rename".split()):
             case "get":
                 client.get(name)
             case "put":
@@ -82,6 +85,8 @@ class History:
                 client.list()
             case "multipart":
                 client.upload_in_parts(name)
+            case "rename":
+                client.rename_or_replace()
             case _:
                 if etag := client.get(name):
                     client.put(name, f"={etag}")
@@ -149,6 +154,45 @@ class Client:
             self.record(name, start, f"={NO_OBJECT}")
         else:
             self.record(name, start, condition, value, response is not None)
+
+    def list_pair(self) -> dict[str, str] | None:
+        """The ETags of those of the two names that exist."""
+        start, pair = time.monotonic(), self.history.pair
+        if not (response := self.send("GET", f"?list-type=2&prefix={self.history.prefix}/pair/")):
+            return None
+        listed = zip(response.texts("Key"), response.texts("ETag"), strict=True)
+        etags = {name: etag.strip('"') for name, etag in listed}
+        self.record_pair(start, {name: f"={etags.get(name, NO_OBJECT)}" for name in pair}, {})
+        return etags
+
+    def rename_or_replace(self) -> None:
+        """Renames a listed object to the other name. Sometimes stores a new one, which races with the renames."""
+        if (etags := self.list_pair()) is None:
+            return
+        source, target = sorted(self.history.pair, key=lambda name: (name not in etags, random.random()))
+        start = time.monotonic()
+        if source not in etags or random.random() < 0.2:
+            body = random_body()
+            response = self.send("PUT", source, body)
+            self.record_pair(start, {}, {source: hashlib.md5(body).hexdigest()}, response is not None)
+            return
+        etag = etags[source]
+        headers = {"x-amz-rename-source": source, "x-amz-rename-source-if-match": f'"{etag}"'}
+        response = self.send("PUT", f"{target}?renameObject", b"", headers)
+        if response and response.status == 412:
+            self.record_pair(start, {source: f"!{etag}"}, {})
+        elif response and response.status == 404:
+            self.record_pair(start, {source: f"={NO_OBJECT}"}, {})
+        else:
+            self.record_pair(start, {source: f"={etag}"}, {source: NO_OBJECT, target: etag}, response is not None)
+
+    def record_pair(self, start: float, conditions: dict[str, str], values: dict[str, str],
+                    is_answered: bool = True) -> None:
+        """An unanswered request may be applied at any time, or never."""
+        condition, value = (",".join(items.get(name, ANY) for name in self.history.pair)
+                            for items in (conditions, values))
+        end, doubt = (time.monotonic(), "") if is_answered else (NEVER, "?")
+        self.history.pair_operations.append(Operation(start, end, doubt + condition, value))
 
 
 def random_body() -> bytes:

@@ -47,6 +47,9 @@ def test_healthy_hosts_serve_a_linearizable_history(cluster, fault):
         assert Client(history, healthy[0], 60).get(name)
         assert len(operations) > 10
         assert verdict(operations) == "Ok", operations
+    assert Client(history, healthy[0], 60).list_pair()
+    assert any(NO_OBJECT in operation.value for operation in history.pair_operations), "nothing was renamed"
+    assert verdict(history.pair_operations) == "Ok", history.pair_operations
 
 
 def write(start, end, value, condition="*", is_answered=True):
@@ -57,6 +60,8 @@ def read(start, end, value):
     return Operation(start, end, f"={value}")
 
 
+RENAME = write(2, 5, "none,a", "=a,*")
+
 VIOLATIONS = {
     "a stale read": [write(2, 3, "b"), read(4, 5, "a")],
     "a lost write": [read(2, 3, NO_OBJECT)],
@@ -65,6 +70,9 @@ VIOLATIONS = {
     "a refusal without a cause": [Operation(2, 3, "!a")],
     "a write lands twice": [write(2, 3, "b", is_answered=False), read(3, 4, "b"), write(5, 6, "c"), read(7, 8, "b")],
     "an abandoned write lands late": [write(2, 3, "b", is_answered=False), write(30, 31, "c"), read(32, 33, "b")],
+    "both names during a rename": [RENAME, Operation(3, 4, "=a,=a")],
+    "neither name during a rename": [RENAME, Operation(3, 4, "=none,=none")],
+    "a rename removes a newer object": [RENAME, write(3, 4, "b"), Operation(6, 7, "=none,=a")],
 }
 
 
@@ -76,3 +84,8 @@ def test_the_checker_finds(violation):
 def test_the_checker_lets_unanswered_writes_land_or_not():
     unanswered = [write(2, 3, value, is_answered=False) for value in ("b", "c", NO_OBJECT)]
     assert verdict([write(0, 1, "a"), *unanswered, read(4, 5, "a"), read(6, 7, "b")]) == "Ok"
+
+
+@pytest.mark.parametrize("listed", ["=a,=none", "=none,=a"])
+def test_the_checker_accepts_either_name_during_a_rename(listed):
+    assert verdict([write(0, 1, "a"), RENAME, Operation(3, 4, listed)]) == "Ok"

@@ -67,6 +67,8 @@ pub enum Mistake {
     OverlookLeft,
     /// The operator overlooks the list of dropped versions.
     OverlookDropped,
+    /// The operator drops the unreadable versions before put-back can heal them.
+    DropFirst,
     /// The operator drops a readable version too.
     DropReadable,
     /// The operator stores the first half of an object under its name.
@@ -79,13 +81,14 @@ pub enum Mistake {
 
 impl Mistake {
     /// All mistakes.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::WithholdSurvivors,
         Self::OverlookPlan,
         Self::MixAges,
         Self::OverlookUnknownCompletion,
         Self::OverlookLeft,
         Self::OverlookDropped,
+        Self::DropFirst,
         Self::DropReadable,
         Self::StoreHalf,
         Self::StoreRemoved,
@@ -111,6 +114,8 @@ pub struct DisasterPlan {
     pub is_sudden: bool,
     /// Whether an upload sends its first metachunk, and never the rest.
     pub stalls_upload: bool,
+    /// Whether a further client keeps renaming its objects.
+    pub keeps_renaming: bool,
     /// Whether deleted chunks outlast the history.
     pub keeps_deleted_chunks: bool,
     /// When each backup begins, in order.
@@ -162,6 +167,7 @@ impl DisasterPlan {
             length,
             is_sudden: rng.one_in(2),
             stalls_upload: rng.one_in(4),
+            keeps_renaming: seed % 4 == 3,
             keeps_deleted_chunks: rng.one_in(3),
             backups,
             new_server: rng.one_in(4).then(|| time_within(length, rng)),

@@ -7,6 +7,7 @@ pub mod addresses;
 pub mod agreement;
 pub mod aliases;
 pub mod all_partitions;
+pub mod atomic_renames;
 pub mod bucket_owner;
 pub mod caught_up;
 pub mod convergence;
@@ -26,6 +27,7 @@ pub mod linearizable;
 pub mod locked_redundancy;
 pub mod logged_by_majority;
 pub mod mirrored;
+pub mod mirrored_renames;
 pub mod moves_end;
 pub mod newest_state;
 pub mod no_resurrection;
@@ -156,6 +158,10 @@ pub enum Invariant {
     OneWriter = 48,
     /// 49: after EQUAL, each mirrored key gets the same answers at both sites.
     SameAnswers = 49,
+    /// 50: a rename takes effect at one instant.
+    AtomicRenames = 50,
+    /// 51: a replica has each renamed object under at least one name.
+    MirroredRenames = 51,
 }
 
 impl fmt::Display for Invariant {

@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use simulation::{
     disasters::Mistake,
+    invariant::Invariant,
     run::{Options, RunResult, run},
     sets::Variant,
 };
@@ -34,6 +35,8 @@ const USAGE: &str = "usage: tests/simulate COUNT [--from SEED] [--threads N]   r
        --steps with either: a metadata node crashes at each step of a replacement
        --reencode with either: short runs in which versions change their policy and follow redundancy goals
        --rights with either: an operator denies what a user keeps requesting
+       --renames with either: short runs in which clients race to rename a few objects
+         --plant TwoSteps, also with --replication: a copy and a deletion pass for a rename, which a checker must find
        --clocks with either: short runs in which all metadata clocks are wrong, and then right again
        --replication with either: short runs with two sites, lost disks, restores, failovers, switches and rewinds
          --variant NAME: the incident, in place of the seed's choice
@@ -45,7 +48,7 @@ const USAGE: &str = "usage: tests/simulate COUNT [--from SEED] [--threads N]   r
          --plant NAME: a deliberate mistake of the operator, which a checker must find";
 
 /// The flags that select a scenario other than the default.
-const SCENARIOS: [&str; 12] = [
+const SCENARIOS: [&str; 13] = [
     "--small",
     "--health",
     "--years",
@@ -53,6 +56,7 @@ const SCENARIOS: [&str; 12] = [
     "--steps",
     "--reencode",
     "--rights",
+    "--renames",
     "--clocks",
     "--replication",
     "--network",
@@ -74,6 +78,9 @@ const PLANTED_FAULTS: [PlantedFault; 7] = [
 /// The bug that `--plant` can put into the operator.
 const VOTERS_TOGETHER: &str = "VotersTogether";
 
+/// The bug that `--plant` can put into the clients that rename.
+const TWO_STEPS: &str = "TwoSteps";
+
 /// The arguments that select a scenario and its options.
 type Scenario<'a> = &'a [&'a str];
 
@@ -88,6 +95,7 @@ fn main() -> ExitCode {
         Some("--steps") => Options::steps(),
         Some("--reencode") => Options::reencode(),
         Some("--rights") => Options::rights(),
+        Some("--renames") => Options::renames(),
         Some("--clocks") => Options::clocks(),
         Some("--replication") => Options::replication(),
         Some("--network") => Options::network(),
@@ -126,6 +134,12 @@ fn choose(options: &mut Options, flag: &str, name: &str) -> Result<(), String> {
     }
     if options.replication && flag == "--variant" {
         options.incident = Some(find_named(&simulation::sites::Incident::ALL, name)?);
+        return Ok(());
+    }
+    if flag == "--plant" && name == TWO_STEPS {
+        options.bugs.renames_in_two_steps = true;
+        // The source's checker would fire first.
+        options.only = options.replication.then_some(Invariant::MirroredRenames);
         return Ok(());
     }
     let sets = options.sets.as_mut().ok_or("needs --sets")?;

@@ -44,6 +44,8 @@ pub struct Options {
     pub reencode: bool,
     /// Whether an operator denies what a user keeps requesting.
     pub rights: bool,
+    /// Whether clients race to rename a few objects.
+    pub renames: bool,
     /// Whether the clocks of all metadata nodes are wrong for a moment.
     pub clocks: bool,
     /// Whether this is the replication scenario, which has a second cluster.
@@ -114,6 +116,7 @@ impl Default for Options {
             health: false,
             reencode: false,
             rights: false,
+            renames: false,
             clocks: false,
             replication: false,
             network: false,
@@ -168,6 +171,19 @@ impl Options {
     pub fn rights() -> Self {
         let enabled_faults = FaultSet { losses: false, ..FaultSet::ALL };
         Self { rights: true, enabled_faults, ..Self::default() }
+    }
+
+    /// The scenario of [renames](Self::renames).
+    pub fn renames() -> Self {
+        let enabled_faults = FaultSet { losses: false, ..FaultSet::ALL };
+        Self {
+            renames: true,
+            enabled_faults,
+            clients: 3,
+            operations: 24,
+            owners: 0,
+            ..Self::small()
+        }
     }
 
     /// The [replication](Self::replication) scenario.
@@ -343,6 +359,7 @@ fn upgrade_delay(seed: u64, options: &Options) -> Option<Duration> {
         && !options.health
         && !options.reencode
         && !options.rights
+        && !options.renames
         && !options.clocks
         && !options.replication
         && !options.network

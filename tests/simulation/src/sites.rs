@@ -8,6 +8,7 @@ mod incidents;
 pub mod link;
 mod lost_disks;
 pub mod operator;
+mod renames;
 pub mod tracker;
 mod writer;
 
@@ -79,11 +80,13 @@ pub enum Incident {
     AccountSwitch,
     /// The whole account is mirrored, and the operator gives any command at either site.
     AccountCommands,
+    /// Objects that the replica has are renamed, also while it is over its quota.
+    Renames,
 }
 
 impl Incident {
     /// All incidents. Consecutive seeds take them in turn. Those that are listed several times are more frequent.
-    pub const ALL: [Self; 15] = {
+    pub const ALL: [Self; 16] = {
         use Incident::*;
         [
             PlantedDifference,
@@ -101,6 +104,7 @@ impl Incident {
             LostDisks,
             AccountSwitch,
             AccountCommands,
+            Renames,
         ]
     };
 }

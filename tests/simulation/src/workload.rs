@@ -8,6 +8,7 @@ mod network;
 mod operator;
 mod reads;
 mod reencode;
+pub mod renames;
 mod rights;
 pub mod samples;
 pub mod sets;
@@ -134,6 +135,8 @@ pub struct ClientBugs {
     pub ignores_links: bool,
     /// Judges which hosts may fail by a majority of all metadata nodes, whatever their sets.
     pub counts_voters_together: bool,
+    /// Renames by a copy and a deletion.
+    pub renames_in_two_steps: bool,
 }
 
 /// A client that runs the workload.

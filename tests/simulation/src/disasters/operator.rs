@@ -230,6 +230,9 @@ impl Operator {
     async fn put_back(&self, printed: &mut Printed) -> Result<(), Error> {
         let observer = self.context.observer.clone();
         let note = move |line: &str| observer.note(format_args!("{line}"));
+        if self.makes(Mistake::DropFirst) {
+            self.drop_lost(false, printed).await?;
+        }
         let options = put_back::Options { unknown_completion: self.plan.wants_unknown_completion };
         let plan = put_back::plan(&self.client, options, &note).await?;
         note(&plan.text());
@@ -239,6 +242,7 @@ impl Operator {
 
         let path = |it: &salvage::ObjectPath| object_path(&it.account, &it.container, &it.object);
         printed.has_put_back = true;
+        (0..report.healed).for_each(|_| self.count("versions healed"));
         printed.replaced.extend(report.replaced.iter().map(|it| (path(&it.path), it.version)));
         printed
             .unknown_completion

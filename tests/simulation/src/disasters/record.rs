@@ -123,6 +123,8 @@ pub struct Write {
     pub is_reencoded: bool,
     /// Whether its data is that of an append or a truncation, which several blobs may hold.
     pub is_in_pieces: bool,
+    /// The number of the write that a rename has removed for it.
+    pub renamed_from: Option<usize>,
     /// When it began.
     pub began: u64,
     /// How many writes the record had when this one began. A multipart upload overlaps later ones.
@@ -299,6 +301,7 @@ impl Recorder {
             is_locked: false,
             is_reencoded: false,
             is_in_pieces: matches!(way, Way::Append | Way::Truncation),
+            renamed_from: None,
             began: self.now(),
             predecessors: self.record().writes.len(),
             lifetime: Lifetime::default(),

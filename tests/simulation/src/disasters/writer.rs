@@ -1,6 +1,7 @@
 //! A client that writes to two buckets of its own, in every way, and records each request.
 
 mod buckets;
+mod renames;
 mod uploads;
 
 use super::{
@@ -10,7 +11,7 @@ use super::{
 };
 use crate::{machine::HORIZON_SECONDS, random::Rng};
 use bytes::Bytes;
-use client::{Client, Error, ErrorKind, Lock, LockMode, Retention};
+use client::{Client, Error, ErrorKind, Lock, LockMode, Overwrite, Retention};
 use std::time::Duration;
 use tokio::time::sleep;
 use uploads::OpenUpload;
@@ -170,19 +171,21 @@ impl Writer {
         self.recorder.commit(write, &self.replaced_at(path), call).await.map(drop)
     }
 
-    /// Returns whether the link was made.
-    async fn link(&mut self, source: usize, path: &ObjectPath) -> Result<bool, Error> {
-        let source = self.write(source);
-        let (Some(bytes), Some(version)) = (&source.bytes, source.version) else {
-            return Ok(false);
-        };
-        if self.has_had(path, bytes) {
-            return Ok(false);
-        }
-        let write = Write {
+    /// The write that a link of `source` to `path` is, unless that object has had the same bytes.
+    fn draft_link(&self, source: &Write, path: &ObjectPath) -> Option<Write> {
+        source.bytes.as_ref().filter(|bytes| !self.has_had(path, bytes))?;
+        Some(Write {
             is_encrypted: source.is_encrypted,
             is_in_pieces: source.is_in_pieces,
             ..self.recorder.draft(path, source.bytes.clone(), Way::Link)
+        })
+    }
+
+    /// Returns whether the link was made.
+    async fn link(&mut self, source: usize, path: &ObjectPath) -> Result<bool, Error> {
+        let source = self.write(source);
+        let (Some(write), Some(version)) = (self.draft_link(&source, path), source.version) else {
+            return Ok(false);
         };
         let from = &source.path.bucket;
         let link = self.client.link_object(&from.account, &from.name, &source.path.name);
@@ -192,11 +195,23 @@ impl Writer {
         Ok(true)
     }
 
-    async fn rename(&mut self, source: usize, path: &ObjectPath) -> Result<(), Error> {
-        if self.link(source, path).await? {
-            self.remove_version(source).await?;
+    /// Moves an object. A rename would keep a version in place, so that is linked and then removed.
+    async fn rename(&mut self, number: usize, path: &ObjectPath) -> Result<(), Error> {
+        let source = self.write(number);
+        if self.keeps_versions(&source.path) {
+            if self.link(number, path).await? {
+                self.remove_version(number).await?;
+            }
+            return Ok(());
         }
-        Ok(())
+        let Some(write) = self.draft_link(&source, path) else { return Ok(()) };
+        let (from, to) = (&source.path.bucket, &path.bucket);
+        let rename =
+            self.client.rename_object(&from.account, &from.name, &source.path.name, &path.name);
+        let rename = rename.to_container(&to.account, &to.name).overwrite(Overwrite::Always);
+        let write = Write { renamed_from: Some(number), ..write };
+        let replaced = [self.replaced_at(path), vec![number]].concat();
+        self.recorder.commit(write, &replaced, async { Ok(rename.await?.version) }).await.map(drop)
     }
 
     /// A write whose size may change, with its bytes.

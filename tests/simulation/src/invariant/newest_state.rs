@@ -3,12 +3,13 @@
 //! So a partition with a current survivor loses nothing, and nothing that was deleted returns there. Any other
 //! partition is as new as its newest source. A version keeps its number and its lock. A later upload whose chunks
 //! are there is put back. It is set aside only for a reason that the record confirms, and the bytes of a link are kept.
+//! A renamed object that the state has under its old name is readable under one of the two.
 
 use crate::disasters::{
     data::Data,
-    inventory::Content,
+    inventory::{Content, Found},
     operator::Outcome,
-    record::{MissingChange, Record, Resource, Way, Write},
+    record::{MissingChange, ObjectPath, Record, Resource, Way, Write},
     remains::Remains,
     writer::METACHUNK,
 };
@@ -79,6 +80,10 @@ impl Checker<'_> {
         if !can_return || is_kept {
             return None;
         }
+        if let Some(source) = self.source_to_heal(write).filter(|_| data == Data::Chunks) {
+            let is_back = finished.find(source).is_some();
+            return (!is_back).then(|| format!("the renamed {source} is under neither name"));
+        }
         if write.way == Way::Link {
             let content = Content::Bytes(write.bytes.clone()?);
             let is_kept = finished.all().chain(aside.all()).any(|(_, it)| it.content == content);
@@ -89,6 +94,24 @@ impl Checker<'_> {
             return Some(format!("{write} has its chunks, but is neither put back nor set aside"));
         }
         (!self.may_stay_aside(write)).then(|| format!("{write} is set aside without a reason"))
+    }
+
+    /// The write that the restored state has in place of a renamed one, unless its name has been used again. Re-encoding
+    /// gives a link chunks of its own.
+    fn source_to_heal(&self, link: &Write) -> Option<&Write> {
+        let number = link.renamed_from.filter(|_| !link.is_reencoded)?;
+        let source = &self.record.writes[number];
+        let Outcome { searched, printed, .. } = self.outcome;
+        let is_source = |found: &Found| Some(found.version) == source.version;
+        if !searched.versions(&source.path).iter().any(is_source) {
+            return self.source_to_heal(source);
+        }
+        let is_other_upload =
+            |(path, reason): &(ObjectPath, Reason)| *path == source.path && *reason != Reason::Copy;
+        let is_reused = self.record.writes[number + 1..].iter().any(|it| it.path == source.path)
+            || printed.left.iter().any(is_other_upload)
+            || printed.unknown_completion.contains(&source.path);
+        (!is_reused).then_some(source)
     }
 
     /// The sources have an earlier bucket of that name, which kept no versions.

@@ -7,6 +7,7 @@ mod health;
 mod members;
 mod network;
 mod reencode;
+mod renames;
 mod replication;
 mod rights;
 mod scripted;
@@ -187,6 +188,9 @@ pub(super) fn run_scenario(
     }
     if options.rights {
         return runner.deny_under_faults();
+    }
+    if options.renames {
+        return runner.race_renames();
     }
     if options.clocks {
         return runner.set_clocks_wrong_and_right();

@@ -151,6 +151,13 @@ impl BucketState {
         Ok(Some(state))
     }
 
+    /// The names under which a read returns an object of this size.
+    pub fn names_of(&self, size: u64) -> Vec<&ObjectName> {
+        let size_of = |object: &ObjectState| Some(object.visible()?.data.as_ref()?.size);
+        let objects = self.objects.iter().filter(|(_, object)| size_of(object) == Some(size));
+        objects.map(|(name, _)| name).collect()
+    }
+
     /// Whether this is the source of a mirror whose status is about `target` as it is now, and not before a restore.
     pub fn is_mirrored_to(&self, target: &Self) -> bool {
         let peer = self.source.as_ref().and_then(|status| status.peer);

@@ -64,6 +64,7 @@ impl Operator {
             Incident::Failover => self.fail_over().await?,
             Incident::Switch => self.switch().await?,
             Incident::Rewind => self.rewind_and_undo().await?,
+            Incident::Renames => Box::pin(self.rename_in_bursts()).await?,
             Incident::LostDisks => return self.lose_disks().await,
             Incident::AccountSwitch | Incident::AccountCommands => self.switch_account().await?,
         }
@@ -181,6 +182,11 @@ impl Operator {
         if self.one_in(2) {
             return self.restart_rule().await;
         }
+        self.fill_replica().await
+    }
+
+    /// Puts the replica over its quota for a while.
+    pub(super) async fn fill_replica(&self) -> Outcome {
         let set_quota =
             |bytes| retry("the quota", move || self.at(B).bucket.update_container().quota(bytes));
         set_quota(Some(200)).await?;

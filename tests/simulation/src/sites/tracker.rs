@@ -6,7 +6,9 @@ use super::{
     data::DataMap,
 };
 use crate::{
-    invariant::{Invariant, aliases, forward::Positions, mirrored, object_lock, queued},
+    invariant::{
+        Invariant, aliases, forward::Positions, mirrored, mirrored_renames, object_lock, queued,
+    },
     observer::Observer,
     workload::ACCOUNT,
 };
@@ -21,6 +23,8 @@ pub struct SiteTracker {
     buckets: [TrackedBucket; 2],
     /// Whether the states also have the locations of the data.
     pub follows_data: bool,
+    /// The sizes of the objects that both sites have, and that clients only rename.
+    pub renamed: Vec<u64>,
 }
 
 /// What is known of the bucket at one site.
@@ -65,6 +69,10 @@ impl SiteTracker {
         if self.follows_data {
             after.data = DataMap::read(view, &id, &after.entries)?;
         }
+        let renamed = &self.renamed;
+        observer
+            .report(Invariant::MirroredRenames, mirrored_renames::check_present(renamed, &after));
+        observer.report(Invariant::AtomicRenames, mirrored_renames::check_single(renamed, &after));
         let [a, b] = &mut self.buckets;
         let (here, there) = if site == Site::A { (a, b) } else { (b, a) };
         let before = std::mem::replace(&mut here.state, after);

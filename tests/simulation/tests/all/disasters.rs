@@ -41,6 +41,7 @@ fn an_operator_who_follows_the_advice_keeps_all_that_survived() {
         "put back: re-encoded",
         "not put back: Copy",
         "versions dropped",
+        "versions healed",
     ];
     missing.retain(|event| !reached.contains(*event));
     assert!(missing.is_empty(), "no seed had {missing:?}");
@@ -63,6 +64,11 @@ fn detects_a_restore_that_ignores_a_survivor() {
 #[test]
 fn detects_a_removed_version_that_returns_despite_a_newer_source() {
     assert_detects(Mistake::StoreRemoved, Invariant::NewestState, "is back");
+}
+
+#[test]
+fn detects_a_renamed_object_under_neither_name() {
+    assert_detects(Mistake::DropFirst, Invariant::NewestState, "under neither name");
 }
 
 #[test]

@@ -24,7 +24,7 @@ macro_rules! seeds {
     };
 }
 
-// Two of each scenario, one of the two scenarios that take a minute for a seed, and seven different disasters.
+// Two of each scenario, one of the two scenarios that take a minute for a seed, and eight different disasters.
 seeds! {
     default_1: 1 "",
     default_2: 2 "",
@@ -38,14 +38,20 @@ seeds! {
     reencode_2: 2 "--reencode",
     rights_1: 1 "--rights",
     rights_2: 2 "--rights",
+    renames_1: 1 "--renames",
+    renames_2: 2 "--renames",
     clocks_1: 1 "--clocks",
     clocks_2: 2 "--clocks",
     network_1: 1 "--network",
     network_2: 2 "--network",
     replication_7: 7 "--replication",
     replication_13: 13 "--replication",
+    // Renames at the source of a mirror.
+    replication_15: 15 "--replication",
     sets_1: 1 "--sets",
     sets_2: 2 "--sets",
+    // Renamed objects are healed.
+    disasters_3: 3 "--disasters",
     // Links from before and after a re-encoding of their source are lost.
     disasters_13: 13 "--disasters",
     // One set is current, and the other goes back.

@@ -3,7 +3,10 @@
 use simulation::{
     contents::{ContentId, ContentStore, Observation},
     history::{Action, Operation, Outcome},
-    invariant::linearizable,
+    invariant::{
+        atomic_renames::{self, Effect, Request},
+        linearizable,
+    },
 };
 
 fn check(history: &[Operation]) -> Option<String> {
@@ -148,4 +151,21 @@ fn deleting_a_missing_object_adds_a_marker_only_if_versioned_and_requested() {
     assert_eq!(possible_outcomes("kept/o", true), (true, false));
     assert_eq!(possible_outcomes("kept/o", false), (false, true));
     assert_eq!(possible_outcomes("plain/o", true), (false, true));
+}
+
+#[test]
+fn a_listing_during_a_rename_shows_exactly_one_of_its_names() {
+    let is_possible = |end, listed| {
+        let rename = Effect::Rename { from: 0, to: 1, overwrites: false };
+        let history = [
+            Request { span: (1, 2), effect: Effect::Store(0, Some(7)) },
+            Request { span: (3, end), effect: rename },
+            Request { span: (4, 5), effect: Effect::List(listed) },
+        ];
+        atomic_renames::check(&history).is_none()
+    };
+    for end in [6, u64::MAX] {
+        assert!(is_possible(end, [Some(7), None, None]) && is_possible(end, [None, Some(7), None]));
+        assert!(!is_possible(end, [Some(7), Some(7), None]) && !is_possible(end, [None; 3]));
+    }
 }

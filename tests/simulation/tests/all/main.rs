@@ -10,6 +10,7 @@ mod linearizability;
 mod network;
 mod reencode;
 mod regressions;
+mod renames;
 mod replication;
 mod responses;
 mod rights;

@@ -32,7 +32,13 @@ impl Operator {
                 let Some((path, bytes)) = find_older_version(searched) else { return Ok(()) };
                 self.store(path, bytes.clone()).await?;
             }
-            Some(Mistake::WithholdSurvivors | Mistake::OverlookPlan | Mistake::MixAges) | None => {}
+            Some(
+                Mistake::WithholdSurvivors
+                | Mistake::OverlookPlan
+                | Mistake::MixAges
+                | Mistake::DropFirst,
+            )
+            | None => {}
         }
         Ok(())
     }

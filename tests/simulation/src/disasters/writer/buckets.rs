@@ -7,9 +7,14 @@ use s3::settings::S3BucketConfig;
 
 impl Writer {
     pub(super) async fn add_bucket(&mut self) -> Result<(), Error> {
+        let path = self.new_bucket_path()?;
+        self.create_bucket(path).await
+    }
+
+    pub(super) fn new_bucket_path(&mut self) -> Result<BucketPath, Error> {
         let account = self.pick_account()?;
         let name = format!("bucket-{:06x}", self.rng.below(1 << 24)).parse()?;
-        self.create_bucket(BucketPath { account, name }).await
+        Ok(BucketPath { account, name })
     }
 
     /// A shared account, or sometimes a new one.
@@ -27,6 +32,14 @@ impl Writer {
             1 | 2 => BucketKind::Versioned,
             _ => BucketKind::Unversioned,
         };
+        self.create_bucket_of(path, kind).await
+    }
+
+    pub(super) async fn create_bucket_of(
+        &mut self,
+        path: BucketPath,
+        kind: BucketKind,
+    ) -> Result<(), Error> {
         let policy = if self.rng.one_in(3) { "COPIES3" } else { "EC22" };
         self.client.buckets().claim(&path.account, &path.name, None).await?;
         let create = self.client.create_container(&path.account, &path.name);

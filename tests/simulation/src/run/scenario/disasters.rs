@@ -134,7 +134,7 @@ impl ScenarioRunner<'_, '_> {
         let is_over = Rc::new(Cell::new(false));
         let working = Rc::new(Cell::new(0));
         let mut tasks = self.background_tasks(plan, &admin);
-        for task in self.foreground_tasks(&admin, &is_over) {
+        for task in self.foreground_tasks(plan, &admin, &is_over) {
             working.set(working.get() + 1);
             let working = working.clone();
             tasks.push(task.inspect(move |_| working.set(working.get() - 1)).boxed_local());
@@ -153,7 +153,12 @@ impl ScenarioRunner<'_, '_> {
     }
 
     /// The tasks that end when `is_over` is set.
-    fn foreground_tasks(&self, admin: &Admin, is_over: &Rc<Cell<bool>>) -> Vec<ClientTask> {
+    fn foreground_tasks(
+        &self,
+        plan: &DisasterPlan,
+        admin: &Admin,
+        is_over: &Rc<Cell<bool>>,
+    ) -> Vec<ClientTask> {
         let is_over = || {
             let flag = is_over.clone();
             move || flag.get()
@@ -161,6 +166,9 @@ impl ScenarioRunner<'_, '_> {
         let mut tasks = vec![admin.clone().manage(self.rng.fork("admin"), is_over()).boxed_local()];
         for n in 0..WRITERS {
             tasks.push(self.writer(admin, &format!("writer {n}")).work(is_over()).boxed_local());
+        }
+        if plan.keeps_renaming {
+            tasks.push(self.writer(admin, "renamer").keep_renaming(is_over()).boxed_local());
         }
         tasks
     }
