@@ -35,7 +35,7 @@ impl CairnStore {
         Ok(put_result(&stored.etag(), stored.id))
     }
 
-    pub(crate) fn put_request(
+    fn put_request(
         &self,
         name: &ObjectName,
         source: Source,

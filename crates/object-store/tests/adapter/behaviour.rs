@@ -28,6 +28,21 @@ async fn a_copy_moves_no_data_and_a_rename_onto_itself_keeps_the_object() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn one_of_several_renames_of_an_object_succeeds() {
+    let server = Server::start();
+    let store = server.bucket("tables").await;
+    let from = Path::from("from");
+    store.put(&from, large_data().into()).await.unwrap();
+    let targets = ["a", "b", "c", "d"].map(Path::from);
+    let results = futures::future::join_all(targets.iter().map(|to| store.rename(&from, to))).await;
+    let is_too_late = |result: &&Result<(), Error>| matches!(result, Err(Error::NotFound { .. }));
+    assert_eq!(results.iter().filter(is_too_late).count(), 3, "{results:?}");
+    let objects = store.list_with_delimiter(None).await.unwrap().objects;
+    assert_eq!(objects.len(), 1);
+    assert!(store.get(&objects[0].location).await.unwrap().bytes().await.unwrap() == large_data());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_update_checks_the_version_and_needs_a_condition() {
     let server = Server::start();
     let store = server.bucket_with("tables", Versioning::Unlimited).await;
