@@ -157,6 +157,11 @@ impl DisasterPlan {
             backups.push((time_within(length, rng), place));
         }
         backups.sort_by_key(|(time, _)| *time);
+        let keeps_renaming = seed % 4 == 3;
+        if keeps_renaming {
+            // Late enough to have the objects, and early enough for the deletion of their old chunks.
+            backups = vec![(length * 2 / 5, BackupPlace::File)];
+        }
         let first_server = match rng.below(8) {
             0 if shape != Shape::OneNode => Fate::Lost,
             1 | 2 if shape != Shape::OneNode => Fate::RolledBack(time_within(length, rng)),
@@ -167,8 +172,8 @@ impl DisasterPlan {
             length,
             is_sudden: rng.one_in(2),
             stalls_upload: rng.one_in(4),
-            keeps_renaming: seed % 4 == 3,
-            keeps_deleted_chunks: rng.one_in(3),
+            keeps_renaming,
+            keeps_deleted_chunks: rng.one_in(3) && !keeps_renaming,
             backups,
             new_server: rng.one_in(4).then(|| time_within(length, rng)),
             drain: rng.one_in(4).then(|| time_within(length / 2, rng)),
