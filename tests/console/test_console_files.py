@@ -2,12 +2,14 @@
 
 import html
 import io
+import json
 import re
 import tarfile
+import unicodedata
 
 import pytest
 
-from support.console import PART, ConsoleSession, hidden_fields
+from support.console import PART, ConsoleSession, hidden_fields, run_rounds
 
 
 @pytest.fixture
@@ -21,12 +23,18 @@ def contents(main, bucket):
 
 
 def restore(browser, *chosen):
-    page = browser.post("restore", {"chosen": chosen})
-    assert "Restore the following?" in page.text, page.text
-    while fields := hidden_fields(page):
-        state = re.search(r'action="restore[^"]*(sure=[^"]*)"', page.text)[1]
-        page = browser.post("restore?" + html.unescape(state), fields)
-    return page.text
+    assert "Restore the following?" in browser.post("restore", {"chosen": chosen}).text
+    return run_rounds(browser, "restore", chosen).page
+
+
+def rows(page):
+    return [html.unescape(name) for name in re.findall(r'name="chosen"[^>]*aria-label="Select ([^"]*)"', page.text)]
+
+
+def follow(browser, page, relation):
+    """The previous or the next page; None if there is none."""
+    link = re.search(rf'rel="{relation}" href="([^"]*)"', page.text)
+    return link and browser.get(html.unescape(link[1]))
 
 
 def test_a_deleted_folder_is_opened_and_restored(main, bucket, versioned, browser):
@@ -67,19 +75,72 @@ def test_a_restore_needs_the_right_to_write_and_names_its_failures(store, main, 
     assert "keep" not in contents(main, bucket)
 
     page = restore(browser, "omissing", "okeep")
-    assert "Restored: 1 object" in page and "Still deleted: 1 object" in page and "no version of it is left" in page
+    assert "Restored: 1 object" in page and "Still deleted: 1 object" in page and "No version of it is left" in page
 
 
 def test_download_all_takes_the_matches_of_a_search(browser):
-    def downloaded(query):
-        archive = browser.post("tar", hidden_fields(browser.get(f"folder?{query}"))).content
+    def downloaded(query, prefix=""):
+        matches = hidden_fields(browser.get(f"folder?{query}"))[0]
+        archive = browser.post(f"tar?prefix={prefix}", [matches]).content
         with tarfile.open(fileobj=io.BytesIO(archive)) as tar:
             return tar.getnames()
 
     assert downloaded("") == ["keep", "logs/a", "logs/b"]
     assert downloaded("search=s/b") == ["logs/b"]
-    assert downloaded("search=lo*") == ["logs/a", "logs/b"]
+    assert downloaded("search=logs/*") == ["logs/a", "logs/b"]
+    assert downloaded("search=a*&prefix=logs/", "logs/") == ["a"]
     assert "Download all" not in browser.get("folder?search=nothing").text
+
+
+def test_a_search_tests_name_size_date_and_tag(main, bucket, browser):
+    resume = unicodedata.normalize("NFD", "cv/Résumé.pdf")
+    for name, size, tags in [(resume, 2000, "by=ann"), ("zoo/Zebra.JPG", 900, "by=bob"), ("a.jpg.txt", 0, "")]:
+        main.s3.put_object(Bucket=bucket, Key=name, Body=bytes(size), Tagging=tags)
+    expected = {
+        "search=*.jpg": ["zoo/Zebra.JPG"],
+        "search=zebra*": ["zoo/Zebra.JPG"],
+        "search=" + unicodedata.normalize("NFC", "résumé"): [resume],
+        "larger=1kB": [resume],
+        "larger=4&smaller=1kB": ["zoo/Zebra.JPG"],
+        "tag=by": [resume, "zoo/Zebra.JPG"],
+        "tag=by=bob&since=2020-01-01&until=2999-01-01": ["zoo/Zebra.JPG"],
+        "since=2999-01-01": [],
+        "until=1960-01-01": [],
+    }
+    assert {query: rows(browser.get(f"folder?{query}")) for query in expected} == expected
+    assert "Found: 2 files. The search covered this folder" in browser.get("folder?tag=by").text
+
+
+def test_a_deletion_takes_exactly_the_matches_and_counts_them(main, bucket, browser):
+    main.s3.put_object(Bucket=bucket, Key="logs/")
+    main.s3.put_object(Bucket=bucket, Key="logs/large", Body=bytes(100))
+    matches = dict(hidden_fields(browser.get("folder?prefix=logs/&smaller=50")))["chosen"]
+    assert "In all: 2 objects, 8 B." in browser.post("delete?prefix=logs/", {"chosen": matches}).text
+    assert run_rounds(browser, "delete", [matches], "logs/").done == 2
+    assert main.keys(bucket) == ["keep", "logs/", "logs/large"]
+    assert "In all: 2 objects, 100 B." in browser.post("delete", {"chosen": "flogs/"}).text
+    assert "Deleted: 2 objects" in run_rounds(browser, "delete", ["flogs/"]).page
+
+
+def test_pages_lead_forwards_and_back_in_every_order(main, bucket, browser):
+    for number in range(205):
+        main.s3.put_object(Bucket=bucket, Key=f"n{number:03}" + "/f" * (number % 50 == 48), Body=bytes(number % 3))
+    for query, count in [("", 207), ("sort=descending", 207), ("sort=smallest", 207), ("search=n*", 201)]:
+        first = browser.get(f"folder?{query}")
+        second = follow(browser, first, "next")
+        assert len(set(rows(first) + rows(second))) == count == len(rows(second)) + 200, query
+        again = follow(browser, second, "prev")
+        assert rows(again) == rows(first) and rows(follow(browser, again, "next")) == rows(second), query
+        assert not follow(browser, again, "prev") and not follow(browser, second, "next"), query
+
+
+def test_an_unfinished_order_continues_with_its_best_rows(main, bucket, browser):
+    main.s3.put_object(Bucket=bucket, Key="z", Body=bytes(9))
+    best = {"name": "earlier", "is_folder": False, "size": 5, "modified": 0}
+    partial = json.dumps({"marker": "keep", "entries": [best]})
+    page = browser.post("folder?search=*&sort=largest", {"partial": partial})
+    assert rows(page) == ["z", "earlier", "logs/a", "logs/b"]
+    assert browser.post("folder?sort=largest", {"partial": "{"}).status_code == 400
 
 
 def test_the_size_of_a_deleted_folder_is_that_of_its_old_versions(main, bucket, versioned, browser):

@@ -127,12 +127,13 @@ def test_a_folder_is_sorted_searched_and_measured(main, bucket):
         "search=repo&sort=largest": "d/e/Report c-report",
         "search=d&prefix=d/": "",
         "search=c-*": "c-report",
-        "search=report*": "",
+        "search=report*": "d/e/Report",
+        "search=*&sort=largest": "d/e/Report b a c-report d/f",
     }
     assert {query: " ".join(names(browser, query)) for query in expected} == expected
     says(browser, "folder?sizes", "465 B in 5 current objects", "405 B")
-    says(browser, "folder?sort=largest&after=a", "not the whole folder")
-    for query in "sort=colour", "skip=-1", "search=" + "x" * 1025:
+    says(browser, "folder?sort=largest", "covers this whole folder")
+    for query in "sort=colour", "skip=-1", "skip=1000", "search=" + "x" * 1025:
         assert browser.get(f"folder?{query}").status_code == 400
 
 

@@ -63,6 +63,19 @@ FORMS = {
     "access/bucket_key.html": [[
         Refusal("bucket-key", "Create the key", {"container": "films", "rights": "write", "days": "0"}, "days"),
         Refusal("bucket-key", "Create the key", {"container": "missing", "days": ""}, "container", 404)]],
+    "bulk/copy.html": [[
+        Refusal(OBJECT, "Rename", {"to_name": "a/b"}, "to_name", after=("Rename…", {})),
+        Refusal(OBJECT, "Rename", {"to_name": "o", "taken": "skip"}, "to_name", after=("Rename…", {})),
+        Refusal(OBJECT, "Move", {"to_container": "missing", "to_prefix": "p"}, "to_container", 404,
+                after=("Move…", {})),
+        Refusal(OBJECT, "Move", {"to_prefix": "../" + ODD}, "to_prefix", after=("Move…", {})),
+        Refusal(OBJECT, "Copy", {"to_name": "taken"}, "to_name", 409, after=("Copy…", {})),
+        Refusal(f"{FOLDER}&search=o", "Copy", {"to_prefix": ""}, "to_prefix", after=("Copy all matches…", {}))]],
+    "bulk/delete.html": [[
+        Refusal(SETTINGS, "Delete", {"typed": ODD}, "typed", after=("Delete the bucket…", {})),
+        Refusal(OBJECT, "Delete", status=404, forged=NO_BUCKET, after=("Delete…", {}), returns=True)]],
+    "bulk/restore.html": ["asks for a confirmation, has no input, and names failed objects on its own page"],
+    "bulk/round.html": ["continues a long change, has no input, and names failed objects on its own page"],
     "cluster.html": [
         Refusal("cluster", "Set the default", {"name": "EC124"}, "name"),
         [Refusal("cluster", "Add the policy", {"name": "EC22", "data": "2", "parity": "2"}, "name"),
@@ -71,6 +84,7 @@ FORMS = {
     "configuration/page.html": [
         [rule("lifecycle", {"Filter/Prefix": ODD, "Expiration/Days": "0", "Status": "Disabled"}, "Expiration/Days"),
          rule("lifecycle", {"ID": "no action"}, None),
+         rule("lifecycle", {"Filter/Prefix": "logs/*", "Expiration/Days": "1"}, "Filter/Prefix"),
          rule("cors", {"AllowedOrigin": "a.example", "AllowedMethod": "PUT"}, "AllowedOrigin"),
          rule("cors", {"AllowedOrigin": "https://a.example"}, "AllowedMethod"),
          rule("encryption", {"ApplyServerSideEncryptionByDefault/SSEAlgorithm": "aws:kms",
@@ -82,11 +96,9 @@ FORMS = {
                 forged={"seen": "old"}),
         Refusal(f"{SETTINGS}&show=cors", "Save the document", {"text": "\n" + ODD}, "text"),
     ],
+    "configuration/public.html": [Refusal("folder?container=open", "Make private…", status=404, forged=NO_BUCKET)],
     "confirm.html": [Refusal(SETTINGS, "Set the quota", at="quota", forged={"quota": "0"}, returns=True,
                              after=("Set quota", {"quota": "1B"}))],
-    "delete.html": [[
-        Refusal(SETTINGS, "Delete", {"typed": ODD}, "typed", after=("Delete the bucket…", {})),
-        Refusal(OBJECT, "Delete", status=404, forged=NO_BUCKET, after=("Delete…", {}), returns=True)]],
     "files.html": [
         Refusal("files", "Open", {"container": "missing"}, "container", 404, user="default:member"),
         Refusal("files", "Create", {"container": ODD}, "container"),
@@ -97,8 +109,12 @@ FORMS = {
         Refusal(FOLDER, "Create the folder", {"subfolder": ".."}, "subfolder"),
         Refusal(FOLDER, "Abort", forged={"upload": "x"}),
         Refusal(FOLDER, "Open", {"subfolder": "x" * 2000}, "subfolder", user="default:member"),
-        Refusal(FOLDER, "Search", {"search": "x" * 2000, "sort": "newest", "sizes": "on"}, "search"),
-        [Refusal(FOLDER, "Download as .tar"), Refusal(FOLDER, "Delete…")],
+        [Refusal(FOLDER, "Search", {"search": "x" * 2000, "sort": "newest", "sizes": "on"}, "search"),
+         Refusal(FOLDER, "Filter", {"search": "*.jpg", "larger": ODD}, "larger"),
+         Refusal(FOLDER, "Filter", {"tag": "k=v", "until": "soon"}, "until")],
+        "appears only after an order has taken five seconds, and has no input",
+        Refusal(f"{FOLDER}&search=o", "Move all matches…", status=404, forged=NO_BUCKET),
+        [Refusal(FOLDER, button) for button in ("Download as .tar", "Rename…", "Move…", "Copy…", "Delete…")],
     ],
     "host.html": [
         Refusal("host?host=HOST", "Pause the host", at="seconds", forged={"seconds": "x"}),
@@ -139,7 +155,6 @@ FORMS = {
          Refusal("redundancy", "Show the plan", {"hosts": "0", "disks": "x"}, "disks")],
         Refusal("redundancy?hosts=0&disks=1&force=on", "Apply the plan", status=409, forged={"epoch": "0"}),
     ],
-    "restore.html": ["asks for a confirmation, has no input, and names failed objects on its own page"],
     "rewind.html": [
         "appears only after a round of ten seconds, and has no input",
         Refusal(SETTINGS, "Rewind", status=404, forged=NO_BUCKET, after=PLAN, returns=True),
@@ -202,6 +217,7 @@ def own_store():
         ann = store.user("default:ann")
         store.cairn("user", "create", "default:member", "--role", "member", "--key", "a key")
         ann.s3.create_bucket(Bucket="music")
+        ann.s3.create_bucket(Bucket="open", ACL="public-read")
         ann.s3.create_bucket(Bucket="films", ObjectLockEnabledForBucket=True)
         ann.s3.put_bucket_cors(Bucket="films", CORSConfiguration={
             "CORSRules": [{"AllowedOrigins": ["https://a.example"], "AllowedMethods": ["GET"]}]})
@@ -213,6 +229,7 @@ def own_store():
                              ("kind=user&name=member&do=attach", {"other": "reading"})):
             assert operator.post(f"identity?{link}", fields).status_code == 303
         ann.s3.put_object(Bucket="films", Key="o", Body=b"data")
+        ann.s3.put_object(Bucket="films", Key="taken")
         shared = operator.post("share?container=films&name=o", {"host": store.url, "seconds": 3600})
         assert shared.status_code == 200
         store.host_name = re.search(r'href="host\?host=([^"]+)"', operator.get("volumes").text)[1]

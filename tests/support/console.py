@@ -2,7 +2,9 @@
 
 import html
 import re
+from dataclasses import dataclass, field
 from typing import Any
+from urllib.parse import quote
 
 import requests
 
@@ -60,3 +62,44 @@ def submit(browser: ConsoleSession, kind: str, fields: dict[str, Any], status: i
 
 def confirm(browser: ConsoleSession, question: requests.Response) -> None:
     assert browser.post("settings?sure=yes", hidden_fields(question)).status_code == 303
+
+
+@dataclass
+class RoundsOutcome:
+    """How a change to a selection ended."""
+
+    status: int
+    page: str
+    rounds: int = 0
+    done: int = 0
+    # The reason for each full name.
+    failures: dict[str, str] = field(default_factory=dict)
+
+
+def chosen(name: str) -> str:
+    """The form value that selects a file or, if the name is empty or ends with a slash, a folder."""
+    return ("f" if name.endswith("/") or not name else "o") + quote(name, safe="")
+
+
+def text_of(markup: str) -> str:
+    """The text of a name or a sentence, with the characters that the page spells out."""
+    markup = markup.replace('<span class="odd">blank</span>', " ")
+    markup = re.sub(r'<span class="odd">U\+(\w+)</span>', lambda it: chr(int(it[1], 16)), markup)
+    return html.unescape(re.sub("<[^>]*>", "", markup))
+
+
+def run_rounds(browser: ConsoleSession, page: str, values: list[str], prefix: str = "", **fields: str) -> RoundsOutcome:
+    """Confirms `move`, `copy`, `rename`, `delete` or `restore`, and continues until the end or an interruption."""
+    outcome = RoundsOutcome(0, "")
+    form = [*(("chosen", value) for value in values), *fields.items()]
+    while True:
+        answer = browser.post(page, form, params={"prefix": prefix, "sure": "yes"})
+        outcome.status, outcome.page = answer.status_code, answer.text
+        outcome.rounds += 1
+        if done := re.search(r"(?:Moved|Copied|Renamed|Deleted|Restored)(?: so far)?: ([\d,]+) object", answer.text):
+            outcome.done = int(done[1].replace(",", ""))
+        for name, reason in re.findall(r'<li><strong>(.*?)</strong> <span class="quiet">(.*)</span>', answer.text):
+            outcome.failures[prefix + text_of(name)] = text_of(reason)
+        form = hidden_fields(answer)
+        if "progress" not in dict(form) or '<p class="alert">' in answer.text:
+            return outcome

@@ -16,6 +16,7 @@ use client::{
 use gateway::{
     http::headers,
     objects::{
+        address::FullObjectName,
         archive::VersionArchive,
         audit_trail::{event_on, outcome_of},
         cluster_access::ClusterAccess,
@@ -26,6 +27,8 @@ use model::{Action, ContainerRole, Right, action::Verb};
 use s3::{
     access::{AccessRequest, ApiGrant, ConditionContext, Keys, ObjectFacts, S3Caller, decide},
     object::encryption::{ALGORITHM, KMS_ALGORITHM, KMS_KEY_HEADER, SSE_S3_HEADER},
+    operation::Operation,
+    query::escape_path,
     settings::BucketSettings,
 };
 use std::{ops::Deref, sync::Arc};
@@ -148,6 +151,23 @@ impl<'a> UserBucket<'a> {
         let action =
             if tags.is_some() { Action::PutObjectTagging } else { Action::DeleteObjectTagging };
         self.check_not_denied(action, &current.entry.name, current.into(), tags)
+    }
+
+    /// Rejects a copy into this bucket if a policy denies it to S3's CopyObject, whose conditions can test the source.
+    pub fn check_copy(&self, from: &FullObjectName, to: &ObjectName, replaces: bool) -> Result<()> {
+        let scope = if replaces { Scope::Object(to, Which::Current) } else { Scope::NewObject(to) };
+        let mut sent = self.upload_headers(scope);
+        let source = format!("{}/{}", from.container, from.object);
+        headers::set(&mut sent, "x-amz-copy-source", &escape_path(&source));
+        let gateway = &self.request.gateway;
+        let not_denied = |request: &AccessRequest<'_>| {
+            let operation = Operation::CopyObject;
+            let context = ConditionContext { operation, headers: &sent, ..request.context };
+            let copy = AccessRequest { context, grant: ApiGrant::Granted, ..*request };
+            gateway.decide(&copy, &self.settings)
+        };
+        let decision = self.evaluate(Action::PutObject, scope, &not_denied);
+        Ok(decision.inspect_err(|_| gateway.audit_denial())?)
     }
 
     /// Like `require`, but needs no Allow. The forms name a version even where an S3 client would name none, so the

@@ -6,7 +6,7 @@
 //! - `serve`: passes a request through `guard`, `session` and `route` to a handler; `request` defines that request.
 //! - `caller`: the logged-in user. `bucket`: that user's rights in a bucket.
 //! - `pages`: each page is a Rust file that queries the cluster, and a template of the same name.
-//! - `transfer`: uploads, downloads and tar. `selection`: the names that a user has selected.
+//! - `transfer`: uploads, downloads and tar. `search`, `selection`: the names that a user asks for or has selected.
 //! - `forms`: shows the error of any refused form on its page, and keeps the input.
 //! - `reply`, `failure`: responses. `assets`: the style sheet, the script and the icon.
 //! - `markup`, `format`, `links`, `navigation`, `sign`, `topology`: pure functions.
@@ -30,6 +30,7 @@ mod pages;
 mod reply;
 mod request;
 mod route;
+mod search;
 mod selection;
 mod serve;
 mod session;

@@ -2,8 +2,8 @@
 
 use crate::{
     pages::{
-        access, activity, cluster, delete, files, folder, health, host, iam, login, object,
-        redundancy, restore, rewind, settings, share, sign_on, space, user, volume, volumes, work,
+        access, activity, bulk, cluster, files, folder, health, host, iam, login, object,
+        redundancy, rewind, settings, share, sign_on, space, user, volume, volumes, work,
     },
     reply::HandlerResult,
     request::{ConsoleRequest, UserRequest},
@@ -57,9 +57,12 @@ routes! {
     GET "share" User share::show,
     POST "share" User share::sign,
     POST "end-link" User share::links::end,
-    GET "delete" User delete::ask,
-    POST "delete" User delete::delete,
-    POST "restore" User restore::restore,
+    GET "delete" User bulk::delete::ask,
+    POST "delete" User bulk::delete::delete,
+    POST "restore" User bulk::restore::restore,
+    POST "rename" User bulk::copy::rename,
+    POST "move" User bulk::copy::move_to,
+    POST "copy" User bulk::copy::copy,
     GET "settings" User settings::show,
     POST "settings" User settings::change,
     GET "rewind" User rewind::show,

@@ -147,7 +147,7 @@ def test_a_reader_finds_no_button_that_writes(new_tab, server):
     tab = new_tab(server.url)
     tab.log_in("default:reader", "only reads")
     expect(tab.page.locator("header nav a")).to_have_text(["Files", "Access"])
-    reading = {"Log out", "Search", "View…", "Apply", "Download all", "Download as .tar"}
+    reading = {"Log out", "Search", "Filter…", "Filter", "View…", "Apply", "Download all", "Download as .tar"}
     place = f"container={container}"
     for link in ("files", f"folder?{place}", f"object?{place}&name=a/b.txt", f"settings?{place}"):
         tab.open(link)

@@ -153,6 +153,8 @@ def test_a_folder_has_pages_and_goes_as_a_whole(server, tab, tmp_path):
     expect(tab.page.locator("tbody tr")).to_have_count(200)
     tab.press("Next page")
     expect(tab.page.locator("tbody a")).to_have_text([str(number) for number in range(200, 230)])
+    tab.press("Previous page")
+    expect(tab.page.locator("tbody a").first).to_have_text("000")
     tab.page.get_by_label("Search by name").fill("22*")
     tab.press("Search")
     expect(tab.page.get_by_label("Search by name")).to_have_value("22*")
@@ -163,7 +165,11 @@ def test_a_folder_has_pages_and_goes_as_a_whole(server, tab, tmp_path):
     server.put(container, "many.txt")
     tab.press(container)
     tab.page.get_by_label("Select many/").check()
-    tab.press("Delete…", "Delete")
+    tab.press("Delete…")
+    tab.says("In all: 230 objects")
+    tab.press("Delete")
+    tab.says("Deleted: 230 objects")
+    tab.press("Back to the folder")
     expect(tab.page.locator("tbody a")).to_have_text(["many.txt"])
     tab.press("Settings", "Delete the bucket…")
     tab.check("delete-container")
@@ -196,28 +202,9 @@ def test_select_all_and_the_selection_bar(server, tab, tmp_path):
     expect(tab.control("e")).to_be_visible()
     select_all.check()
     expect(bar).to_contain_text("4 selected")
-    tab.press("Delete…", "Delete")
+    tab.press("Delete…", "Delete", "Back to the folder")
     tab.says("There are no files here")
     assert server.names(container) == []
-
-
-def test_a_deleted_folder_is_restored(server, tab):
-    container = server.container("--versioning", "unlimited")
-    for name in ("trip/day 1/a", "trip/b"):
-        server.put(container, name, b"picture")
-    tab.open(f"folder?container={container}")
-    tab.page.get_by_label("Select trip/").check()
-    tab.press("Delete…", "Delete")
-    tab.page.get_by_text("View…").click()
-    tab.page.get_by_label("Show deleted").check()
-    tab.press("Apply")
-    tab.page.get_by_label("Select trip/").check()
-    tab.check("deleted-folder")
-    tab.press("Restore…")
-    tab.check("restore")
-    tab.press("Restore")
-    tab.says("Restored: 2 objects")
-    assert server.get(container, "trip/day 1/a") == b"picture"
 
 
 def test_versions_tags_and_locks(server, tab):

@@ -15,11 +15,7 @@ use askama::Template;
 use client::{AccountName, ContainerEntry, Error, ErrorKind, ListedName};
 use futures::{StreamExt, TryStreamExt, stream};
 use gateway::public_apis;
-use model::{AccountNumber, Action, Right};
-use s3::{
-    access::{AccessRequest, decide},
-    settings::BucketSettings,
-};
+use model::{AccountNumber, Right};
 
 /// The number of names per page.
 pub const PAGE_SIZE: u32 = 200;
@@ -71,10 +67,7 @@ struct SafetyPanel {
 pub async fn show(request: &UserRequest) -> HandlerResult {
     let (account, after) = (request.account()?, request.text("after"));
     request.require_account(&account).await?;
-    let listing = AccessRequest::new(request.context(), Action::ListAllMyBuckets, &account, None);
-    // A policy may allow single buckets without the list of all.
-    let is_unlisted =
-        account == request.own_account()? && decide(&listing, &BucketSettings::default()).is_err();
+    let is_unlisted = account == request.own_account()? && !request.may_list_buckets(&account);
     let list = request.client().list_containers(&account).marker(after).limit(PAGE_SIZE);
     let (items, next) = if is_unlisted {
         (Vec::new(), None)
@@ -91,7 +84,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     let mut files = FilesPage {
         account: name(account.as_str()),
         action: page(""),
-        may_create: request.may(Right::Write) || request.user.caller.has_policies(),
+        may_create: request.may_write_somewhere(),
         is_unlisted,
         next: next.map(|(after, _)| page(&after)),
         accounts: None,

@@ -2,11 +2,11 @@
 
 pub mod access;
 pub mod activity;
+pub mod bulk;
 pub mod cluster;
 pub mod components;
 pub mod configuration;
 pub mod confirm;
-pub mod delete;
 pub mod error;
 pub mod files;
 pub mod folder;
@@ -17,7 +17,6 @@ pub mod login;
 pub mod object;
 pub mod redundancy;
 pub mod replication;
-pub mod restore;
 pub mod rewind;
 pub mod scope;
 pub mod settings;

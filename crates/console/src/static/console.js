@@ -8,7 +8,7 @@ const MAX_LISTED_PROBLEMS = 20;
 // The maximum number of refreshes that are skipped while the user has selected text.
 const MAX_SKIPPED_REFRESHES = 2;
 // The characters that `markup.rs` shows as code points.
-const HIDDEN = /[\p{Cc}\u00ad\u034f\u061c\u115f\u1160\u17b4\u17b5\u180b-\u180f\u200b-\u200f\u202a-\u202e\u2060-\u206f\u2800\u3164\ufeff\uffa0\ufff0-\ufffb\u{e0000}-\u{e0fff}]|[^\S ]|^ | $|(?<= ) /gu;
+const HIDDEN = /[\p{Cc}\u00ad\u034f\u061c\u115f\u1160\u17b4\u17b5\u180b-\u180f\u200a-\u200f\u2028-\u202e\u2060-\u206f\u2800\u3164\ufeff\uffa0\ufff0-\ufffb\u{e0000}-\u{e0fff}]|^\s|\s$|(?<= ) /gu;
 
 const byId = (id) => document.getElementById(id);
 const all = (selector, root = document) => [...root.querySelectorAll(selector)];
@@ -31,13 +31,19 @@ function human(bytes) {
 }
 
 // Resolves to the finished request, even if it failed. Unlike `fetch`, XHR parses documents and reports progress.
-function request(method, url, { body, type, onProgress, timeout = 0 }) {
+// `signal` aborts it only until its body is sent. After that the server may act on it, so the result must be awaited.
+function request(method, url, { body, type, onProgress, signal, timeout = 0 }) {
   return new Promise((done) => {
     const xhr = new XMLHttpRequest();
     xhr.open(method, url);
     Object.assign(xhr, { responseType: type, timeout, onloadend: () => done(xhr) });
     if (type === "json") xhr.setRequestHeader("Accept", "application/json");
     if (onProgress) xhr.upload.onprogress = (event) => onProgress(event.loaded);
+    if (signal && body?.size) {
+      const abort = () => xhr.abort();
+      signal.addEventListener("abort", abort);
+      xhr.upload.onloadend = () => signal.removeEventListener("abort", abort);
+    }
     xhr.send(body);
   });
 }
@@ -102,33 +108,37 @@ class UploadQueue {
   problems = [];
   files = 0;
   stored = 0;
+  cancelled = 0;
   bytes = 0;
   sent = 0;
   // The number of drops whose folders are still being read.
   reading = 0;
+  // Cancels the files that were added so far.
+  cancellation = new AbortController();
 
   constructor(form) {
     this.form = form;
     this.target = new URL(form.action).searchParams;
   }
 
-  add(file, path) {
+  add(file, path, signal = this.cancellation.signal) {
     this.files += 1;
     this.bytes += file.size;
-    this.queue({ file, path, name: (this.target.get("prefix") ?? "") + path, taken: "", sent: 0 });
+    this.queue({ file, path, name: (this.target.get("prefix") ?? "") + path, taken: "", sent: 0, signal });
   }
 
   // Adds the files below a dropped entry. An empty folder becomes a name that ends with a slash.
-  async addEntry(entry) {
+  async addEntry(entry, signal) {
+    if (signal.aborted) return;
     const path = entry.fullPath.slice(1);
     try {
-      if (entry.isFile) return this.add(await new Promise((done, fail) => entry.file(done, fail)), path);
+      if (entry.isFile) return this.add(await new Promise((done, fail) => entry.file(done, fail)), path, signal);
       const reader = entry.createReader();
       for (let isEmpty = true; ; isEmpty = false) {
         // Each call returns at most 100 entries.
         const entries = await new Promise((done, fail) => reader.readEntries(done, fail));
-        if (!entries.length) return isEmpty && this.add(new File([], ""), `${path}/`);
-        for (const inner of entries) await this.addEntry(inner);
+        if (!entries.length) return isEmpty && this.add(new File([], ""), `${path}/`, signal);
+        for (const inner of entries) await this.addEntry(inner, signal);
       }
     } catch (error) {
       this.files += 1;
@@ -150,15 +160,19 @@ class UploadQueue {
   async run(job) {
     this.running.add(job);
     let exists;
+    let isCancelled = false;
     try {
       ({ exists } = await this.send(job));
       job.error = undefined;
     } catch (error) {
+      isCancelled = error === job.signal.reason;
       job.error = error.message;
     }
     this.running.delete(job);
     job.sent = 0;
-    if (exists || job.error) {
+    if (isCancelled) {
+      this.discard(job);
+    } else if (exists || job.error) {
       this.problems.push(job);
       this.scheduleDraw(true);
     } else {
@@ -170,27 +184,30 @@ class UploadQueue {
   }
 
   async send(job) {
-    const { file, taken } = job;
-    const begun = await this.post("begin", { name: job.name, taken, size: file.size, modified: file.lastModified });
+    const { file, taken, signal } = job;
+    const post = (step, fields, body, onProgress) => this.post(step, fields, { body, onProgress, signal });
+    const begun = await post("begin", { name: job.name, taken, size: file.size, modified: file.lastModified });
     // Do not ask about an empty folder that already exists.
     if (begun.exists) return { exists: !job.name.endsWith("/") };
     const { name, upload, part_bytes: partBytes } = begun;
     job.started = upload && { name, upload };
     const progress = (start) => (loaded) => ((job.sent = start + loaded), this.scheduleDraw());
-    if (!upload) return this.post("whole", { name, taken, size: file.size }, file, progress(0));
+    if (!upload) return post("whole", { name, taken, size: file.size }, file, progress(0));
     for (let part = 1, start = 0; start < file.size; part += 1, start += partBytes) {
       if (begun.stored.includes(part)) continue;
-      await this.post("part", { name, upload, part }, file.slice(start, start + partBytes), progress(start));
+      await post("part", { name, upload, part }, file.slice(start, start + partBytes), progress(start));
     }
-    return this.post("complete", { name, taken, upload });
+    return post("complete", { name, taken, upload });
   }
 
   // Retries after a broken connection, and while the cluster is unavailable.
-  async post(step, fields, body, onProgress) {
+  async post(step, fields, options) {
     const query = new URLSearchParams([...this.target, ...Object.entries(fields)]);
     for (let attempt = 1; ; attempt += 1) {
-      const { status, response } = await request("POST", `upload-${step}?${query}`, { body, type: "json", onProgress });
+      options.signal.throwIfAborted();
+      const { status, response } = await request("POST", `upload-${step}?${query}`, { ...options, type: "json" });
       if (status === 200 && response) return response;
+      options.signal.throwIfAborted();
       if (attempt === MAX_ATTEMPTS || ![0, 502, 503, 504].includes(status)) {
         const broken = "No response: the connection broke, or the file changed. Check whether it was stored.";
         throw new Error(response?.error ?? (status ? `A proxy responded with status ${status}.` : broken));
@@ -204,11 +221,24 @@ class UploadQueue {
     const resolved = new Set(jobs);
     this.problems = this.problems.filter((job) => !resolved.has(job));
     for (const job of jobs) {
-      if (taken !== undefined && job.file) this.queue({ ...job, taken: taken || job.taken });
+      if (taken !== undefined && job.file) this.queue({ ...job, taken: taken || job.taken, signal: this.cancellation.signal });
       else this.skip(job);
     }
     this.scheduleDraw(true);
     this.finish();
+  }
+
+  // Stops the running and the waiting files. Stored files stay.
+  cancel() {
+    this.cancellation.abort();
+    this.cancellation = new AbortController();
+    for (const job of this.waiting.splice(0)) this.discard(job);
+    this.scheduleDraw();
+  }
+
+  discard(job) {
+    this.cancelled += 1;
+    this.skip(job);
   }
 
   // The parts of a skipped file would count against the quota.
@@ -225,7 +255,8 @@ class UploadQueue {
 
   async drop(entries) {
     this.reading += 1;
-    for (const entry of entries) await this.addEntry(entry);
+    const { signal } = this.cancellation;
+    for (const entry of entries) await this.addEntry(entry, signal);
     this.reading -= 1;
     this.scheduleDraw();
     this.finish();
@@ -247,10 +278,12 @@ class UploadQueue {
     const running = [...this.running];
     const sent = running.reduce((sum, job) => sum + job.sent, this.sent);
     const total = `${this.files} file${this.files === 1 ? "" : "s"}`;
-    const title = `${this.isBusy ? "Uploading" : "Uploaded"}: ${this.stored} of ${total}`;
+    const cancelled = this.cancelled ? `, ${this.cancelled} cancelled` : "";
+    const title = `${this.isBusy ? "Uploading" : "Uploaded"}: ${this.stored} of ${total}${cancelled}`;
     const row = (...children) => newElement("li", {}, newElement("div", { className: "work" }, ...children));
     const named = (job) => newElement("bdi", {}, plainName(job.path));
     byId("uploads").hidden = false;
+    byId("uploads-cancel").hidden = !this.isBusy;
     if (byId("uploads-title").textContent !== title) byId("uploads-title").textContent = title;
     byId("uploads-bytes").textContent = `${human(sent)} of ${human(this.bytes)}`;
     byId("uploads").querySelector("progress").value = this.bytes ? sent / this.bytes : this.stored / this.files;
@@ -283,6 +316,7 @@ class UploadQueue {
 
 function enableUploads(form) {
   const uploads = new UploadQueue(form);
+  byId("uploads-cancel").onclick = () => uploads.cancel();
   for (const plain of all("[data-plain]", form)) plain.hidden = true;
   for (const button of all("[data-choose]", form)) {
     const webkitdirectory = button.dataset.choose === "folder";
@@ -319,6 +353,7 @@ function showSelection() {
   selectAll.checked = selected === boxes.length;
   selectAll.indeterminate = selected > 0 && selected < boxes.length;
   byId("selection-count").textContent = `${selected} selected`;
+  byId("rename")?.toggleAttribute("hidden", selected > 1);
 }
 
 // Listens on the document, because a refresh replaces the table.
@@ -361,7 +396,12 @@ if (byId("enter")) {
 if (document.querySelector("[data-live]")) keepFresh();
 else if (document.querySelector("nav a[href=health]")) keepStateFresh();
 for (const button of all("[data-copy]")) button.onclick = () => copy(button);
-// Starts the next round of a deletion. The delay lets the user stop it.
-for (const button of all("[data-press]")) setTimeout(() => button.click(), 1000);
+// Starts the next round of a change to a selection. The delay lets the user stop it.
+for (const button of all("[data-press]")) {
+  // A second click would drop the running round's response, and its counts.
+  button.hidden = true;
+  const timer = setTimeout(() => button.click(), 1000);
+  addEventListener("beforeunload", () => clearTimeout(timer));
+}
 // A refused form is answered at the URL of its action. With the URL of its page, a reload does not send it again.
 if (byId("form-error")) history.replaceState(null, "", byId("form-error").dataset.page);

@@ -2,7 +2,7 @@
 
 use crate::{
     bucket::UserBucket, caller::ConsoleUser, links::Folder, reply::HandlerResult,
-    request::UserRequest, selection::SelectedEntry, transfer::download::attachment,
+    request::UserRequest, selection::Selection, transfer::download::attachment,
 };
 use client::{ObjectName, Which};
 use futures::{FutureExt, StreamExt, TryStreamExt, future, stream};
@@ -10,7 +10,7 @@ use gateway::{
     Gateway,
     objects::{
         address::VersionAddress, cluster_access::ClusterAccess, error::Error,
-        readable_data::streaming_body, reader::ResolveOptions,
+        readable_data::streaming_body, reader::ResolveOptions, shared::reservation::PAGE_ENTRIES,
     },
 };
 use std::io;
@@ -23,11 +23,12 @@ const BUFFER_BYTES: usize = 256 << 10;
 
 /// Streams the selection, with paths relative to its folder. An unreadable object aborts the connection.
 pub async fn download(request: &UserRequest) -> HandlerResult {
-    let (folder, selection) = (request.folder()?, SelectedEntry::from_request(request)?);
+    let selection = Selection::of(request)?;
+    let folder = selection.folder.clone();
     UserBucket::open(request, &folder).await?;
     request.count_transfer(&folder.account, &folder.container, None);
-    let root = match &selection[..] {
-        [one] => one.name(),
+    let root = match &selection.entries[..] {
+        [one] => one.name().unwrap_or(&folder.prefix),
         _ => &folder.prefix,
     };
     let leaf =
@@ -63,22 +64,14 @@ struct TarWriter {
 }
 
 impl TarWriter {
-    async fn write(mut self, selection: Vec<SelectedEntry>) -> Result<(), Error> {
-        for selection in selection {
-            let prefix = match selection {
-                SelectedEntry::Object(name) => {
-                    self.append(&name.parse().map_err(client::Error::from)?).await?;
-                    continue;
-                }
-                SelectedEntry::Folder(prefix) => prefix,
-            };
-            let list =
-                self.access.client().list_objects(&self.folder.account, &self.folder.container);
-            let mut entries = list.prefix(prefix).entries();
-            while let Some(entry) = entries.try_next().await? {
-                match self.append(&entry.name).await {
+    async fn write(mut self, mut selection: Selection) -> Result<(), Error> {
+        while !selection.is_finished() {
+            let list = selection.list(self.access.client());
+            for object in selection.next_batch(list, PAGE_ENTRIES).await? {
+                let is_listed = object.listed.is_some();
+                match self.append(&object.name).await {
                     // The object was deleted after it was listed, or is a dangling symlink.
-                    Err(error) if error.is_not_found() || error.is_dangling() => {}
+                    Err(error) if is_listed && (error.is_not_found() || error.is_dangling()) => {}
                     appended => appended?,
                 }
             }

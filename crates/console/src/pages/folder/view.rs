@@ -3,112 +3,90 @@
 use crate::{
     failure::{ConsoleError, Result},
     links::Folder,
+    pages::files::PAGE_SIZE,
     request::UserRequest,
+    search::Search,
 };
+use client::ObjectOrder;
 
-/// No object name is longer.
-const MAX_SEARCH_BYTES: usize = 1024;
+pub const PAGE_ROWS: usize = PAGE_SIZE as usize;
+
+/// The rows on all pages of an order by size or date. Each page keeps the rows before it in memory.
+pub const MAX_SORTED_ROWS: usize = 1000;
+
+/// Each order, with its value of the parameter `sort` and its text in the form.
+pub const ORDERS: [(Order, &str, &str); 6] = [
+    (Order::Name, "", "Name, A to Z"),
+    (Order::NameDescending, "descending", "Name, Z to A"),
+    (Order::By(ObjectOrder::Largest), "largest", "Largest first"),
+    (Order::By(ObjectOrder::Smallest), "smallest", "Smallest first"),
+    (Order::By(ObjectOrder::Newest), "newest", "Newest first"),
+    (Order::By(ObjectOrder::Oldest), "oldest", "Oldest first"),
+];
 
 /// The order of a listing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Order {
     Name,
     NameDescending,
-    Largest,
-    Smallest,
-    Newest,
-    Oldest,
+    By(ObjectOrder),
 }
 
-impl Order {
-    /// The choices of the form.
-    pub const ALL: [Self; 6] = [
-        Self::Name,
-        Self::NameDescending,
-        Self::Largest,
-        Self::Smallest,
-        Self::Newest,
-        Self::Oldest,
-    ];
-
-    /// The value of the parameter `sort`.
-    pub fn value(self) -> &'static str {
-        match self {
-            Self::Name => "",
-            Self::NameDescending => "descending",
-            Self::Largest => "largest",
-            Self::Smallest => "smallest",
-            Self::Newest => "newest",
-            Self::Oldest => "oldest",
-        }
-    }
-
-    /// The text in the form.
-    pub fn label(self) -> &'static str {
-        match self {
-            Self::Name => "Name, A to Z",
-            Self::NameDescending => "Name, Z to A",
-            Self::Largest => "Largest first",
-            Self::Smallest => "Smallest first",
-            Self::Newest => "Newest first",
-            Self::Oldest => "Oldest first",
-        }
-    }
-
-    /// Whether the store itself lists in this order.
-    pub fn is_by_name(self) -> bool {
-        matches!(self, Self::Name | Self::NameDescending)
-    }
-}
-
-/// The part of a folder that a page shows.
+/// Where a page starts or ends.
 #[derive(Clone, Copy)]
-pub struct FolderView<'a> {
-    /// The beginning of the names, after the folder's prefix.
-    pub begin: &'a str,
-    /// Text that names must contain, in either case. A search includes the subfolders.
-    pub search: &'a str,
-    pub order: Order,
-    pub with_deleted: bool,
-    pub with_sizes: bool,
-    /// The name after which the listing starts.
-    pub after: &'a str,
-    /// The rows on earlier pages, in an order by size or date.
-    pub skip: usize,
+pub enum Position<'a> {
+    /// After a name, in an order by name.
+    After(&'a str),
+    /// Before a name, in an order by name.
+    Before(&'a str),
+    /// After a number of rows, in an order by size or date.
+    Skip(usize),
 }
 
-impl<'a> FolderView<'a> {
+impl<'a> Position<'a> {
+    /// The first page in every order.
+    pub const START: Self = Self::Skip(0);
+
     /// Parses a request's parameters.
     pub fn of(request: &'a UserRequest) -> Result<Self> {
-        let order = Order::ALL.into_iter().find(|order| order.value() == request.text("sort"));
-        let search = request.text("search");
-        if search.len() > MAX_SEARCH_BYTES {
-            return Err(
-                ConsoleError::invalid("the search text is longer than any name").at("search")
-            );
+        if let Some(name) = request.query.non_empty("after") {
+            return Ok(Self::After(name));
         }
-        // A search reads a bounded range of names, but a beginning is found in a bucket of any size.
-        let (begin, search) = match search.strip_suffix('*') {
-            Some(begin) => (begin, ""),
-            None => (request.text("begin"), search),
-        };
+        if let Some(name) = request.query.non_empty("before") {
+            return Ok(Self::Before(name));
+        }
+        let skip = request.optional("skip")?.unwrap_or(0);
+        if skip >= MAX_SORTED_ROWS {
+            let text = format!("an order by size or date has at most {MAX_SORTED_ROWS} rows");
+            return Err(ConsoleError::invalid(text));
+        }
+        Ok(Self::Skip(skip))
+    }
+}
+
+/// The rows and the order of a folder's pages.
+pub struct FolderView {
+    pub search: Search,
+    pub order: Order,
+    /// The order's value of the parameter `sort`.
+    pub sort: &'static str,
+    pub with_deleted: bool,
+    pub with_sizes: bool,
+}
+
+impl FolderView {
+    /// Parses a request's parameters.
+    pub fn of(request: &UserRequest) -> Result<Self> {
+        let order = ORDERS.into_iter().find(|(_, sort, _)| *sort == request.text("sort"));
+        let (order, sort, _) =
+            order.ok_or_else(|| ConsoleError::invalid("the sort order is unknown"))?;
         Ok(Self {
-            begin,
-            search,
-            order: order.ok_or_else(|| ConsoleError::invalid("the sort order is unknown"))?,
+            search: Search::parse(&request.query)?,
+            order,
+            sort,
             with_deleted: request.query.has("deleted"),
             with_sizes: request.query.has("sizes"),
-            after: request.text("after"),
-            skip: request.optional("skip")?.unwrap_or(0),
         })
-    }
-
-    /// The text of the search field.
-    pub fn search_text(&self) -> String {
-        match self.search.is_empty() && !self.begin.is_empty() {
-            true => format!("{}*", self.begin),
-            false => self.search.to_owned(),
-        }
     }
 
     /// Whether the order or a switch differs from the default.
@@ -116,29 +94,31 @@ impl<'a> FolderView<'a> {
         self.order != Order::Name || self.with_deleted || self.with_sizes
     }
 
-    /// The URL of this view of a folder.
-    pub fn link(&self, folder: &Folder) -> String {
-        let switch = |is_on: bool| if is_on { "on" } else { "" };
-        let skip = if self.skip == 0 { String::new() } else { self.skip.to_string() };
-        let parameters = [
-            ("begin", self.begin),
-            ("search", self.search),
-            ("sort", self.order.value()),
-            ("deleted", switch(self.with_deleted)),
-            ("sizes", switch(self.with_sizes)),
-            ("after", self.after),
-            ("skip", skip.as_str()),
-        ];
+    /// The URL of a page of this view.
+    pub fn link(&self, folder: &Folder, position: Position<'_>) -> String {
+        let (parameter, value) = match position {
+            Position::After(name) => ("after", name.to_owned()),
+            Position::Before(name) => ("before", name.to_owned()),
+            Position::Skip(0) => ("skip", String::new()),
+            Position::Skip(rows) => ("skip", rows.to_string()),
+        };
+        let mut parameters = self.search.parameters();
+        parameters.extend(self.options());
+        parameters.push((parameter, &value));
         folder.link("folder", &parameters)
     }
 
-    /// The URL of a subfolder's first page, with the same order and switches.
-    pub fn subfolder_link(&self, subfolder: &Folder) -> String {
-        FolderView { begin: "", search: "", after: "", skip: 0, ..*self }.link(subfolder)
+    /// The URL of a folder's first page, with the same order and switches, and no search.
+    pub fn link_without_search(&self, folder: &Folder) -> String {
+        folder.link("folder", &self.options())
     }
 
-    /// The URL of the same view of the names after `after`.
-    pub fn link_after(&self, folder: &Folder, after: &str) -> String {
-        FolderView { after, skip: 0, ..*self }.link(folder)
+    fn options(&self) -> [(&'static str, &'static str); 3] {
+        let switch = |is_on: bool| if is_on { "on" } else { "" };
+        [
+            ("sort", self.sort),
+            ("deleted", switch(self.with_deleted)),
+            ("sizes", switch(self.with_sizes)),
+        ]
     }
 }
