@@ -194,3 +194,10 @@ def test_a_copy_counts_against_the_quota(store, main, bucket, browser):
     assert browser.post("settings", {"do": "quota", "quota": "1000B"}).status_code == 303
     assert run_rounds(browser, "copy", select("a"), to_name="b").status == 507
     assert run_rounds(browser, "rename", select("a"), to_name="b").status == 303
+
+
+def test_a_folder_with_its_own_segments_stays(main, bucket, browser):
+    fill(main, bucket, "d/a/1")
+    main.swift.put_object(bucket, "d/large", b"", headers={"x-object-manifest": f"{bucket}/d/a/"})
+    assert "d/large is a Swift large object" in run_rounds(browser, "rename", select("d/"), to_name="e").page
+    assert origins(main, bucket) == {"d/a/1": "d/a/1", "d/large": "d/a/1"}

@@ -95,6 +95,7 @@ def test_a_link_has_the_rights_and_the_life_of_its_key(store: Store, main: User,
 
     assert [row["id"] for row in share(narrow, "--list")] == [own["id"]]
     share(narrow, "--end", other["id"], code=NOT_FOUND)
+    assert "--user" in share(whole, "--end", own["id"], code=NOT_FOUND)
     share(narrow, "--list", "--user", "operator", code=DENIED)
     assert {own["id"], other["id"]} <= {row["id"] for row in store.rows("share", "--list", "--user", main.name)}
 

@@ -10,6 +10,8 @@ from pathlib import Path
 import pytest
 
 from support.data import content, unique
+from support.objects import put_in_parts
+from support.policies import document, s3_statement
 from support.store import MIB, Store, User
 from support.waiting import TIMEOUT_SECONDS
 
@@ -32,6 +34,13 @@ class Shell:
                               timeout=TIMEOUT_SECONDS)
         assert done.returncode == code, (words, done.stdout, done.stderr)
         return (done.stdout + (done.stderr if code else b"")).decode()
+
+    def use_password(self) -> None:
+        """Logs in with the user's password from now on."""
+        user, file = self.user, Path(unique("credentials")).absolute()
+        file.touch(0o600)
+        file.write_text(f'address = "{user.store.ready["address"]}"\nuser = "{user.name}"\nkey = "{user.password}"\n')
+        self.environment = user.store.environment | {"CAIRN_CREDENTIALS": str(file)}
 
     def rows(self, *words: object) -> list[dict]:
         return [json.loads(line) for line in self(*words, "--json").splitlines()]
@@ -215,7 +224,8 @@ def test_encryption_and_expiry_make_objects_differ(cairn: Shell, bucket: str, op
     url = f"s3://{bucket}"
     cairn("object", "put", f"{url}/plain/f", "-", input=b"same")
     cairn("object", "put", f"{url}/other/f", "-", option, input=b"same")
-    cairn("mv", f"{url}/plain/f", f"{url}/other/f", code=6)
+    if option != "--encrypt":
+        cairn("mv", f"{url}/plain/f", f"{url}/other/f", code=6)
     cairn("mv", f"{url}/other/f", f"{url}/plain/f", code=6)
     folders = ["other", "plain"] if option == "--encrypt" else ["plain", "other"]
     for unchanged in (0, 1):
@@ -365,3 +375,59 @@ def test_find_filters_by_name_size_time_and_tag(cairn: Shell, main: User, bucket
     fill(main, bucket, decomposed)
     assert found("--name", "Résumé.*") == found("-i", "--name", "r?sumÉ.pdf") == [decomposed]
     assert found("--name", "résumé.*") == []
+
+
+@pytest.mark.parametrize("by_default", [True, False])
+def test_mv_takes_an_encrypted_copy_for_equal(cairn: Shell, main: User, bucket: str, by_default: bool) -> None:
+    url, secret, s3 = fill(main, bucket, "small"), main.bucket(), main.s3
+    s3.put_bucket_encryption(Bucket=secret, ServerSideEncryptionConfiguration=ENCRYPTION)
+    for name in "parts", "changed":
+        put_in_parts(s3, bucket, name, [b"old"])
+    cairn("cp", "-r", url, f"s3://{secret}")
+    put_in_parts(s3, bucket, "changed", [b"new"])
+    if not by_default:
+        s3.delete_bucket_encryption(Bucket=secret)
+    assert "--overwrite" in cairn("mv", "-r", url, f"s3://{secret}", code=1)
+    assert main.keys(bucket) == ["changed"]
+    for name, data in {"small": b"small", "parts": b"old", "changed": b"old"}.items():
+        got = s3.get_object(Bucket=secret, Key=name)
+        assert (got["ServerSideEncryption"], got["Body"].read()) == ("AES256", data)
+
+
+def test_a_folder_goes_unless_it_keeps_excluded_files(cairn: Shell, main: User, bucket: str) -> None:
+    url = fill(main, bucket, "a/", "a/b/", "a/b/c", "d/", "d/t")
+    assert cairn.rows("mv", "-r", f"{url}/a", f"{url}/x", "--exclude", "t")[-1]["transferred"] == 3
+    assert cairn.rows("mv", "-r", f"{url}/d", f"{url}/y", "--exclude", "t")[-1]["transferred"] == 0
+    assert main.keys(bucket) == ["d/", "d/t", "x/", "x/b/", "x/b/c", "y/"]
+
+
+@pytest.mark.parametrize("verb", ["cp", "mv"])
+def test_large_objects_of_swift_stay_with_their_segments(cairn: Shell, main: User, bucket: str, verb: str) -> None:
+    url, other = fill(main, bucket, "d/a", "d/b é/1", "d/plain", "d/t", "out"), main.bucket()
+    main.swift.put_object(bucket, "d/slo", json.dumps([{"path": f"/{bucket}/d/a"}]),
+                          query_string="multipart-manifest=put")
+    main.swift.put_object(bucket, "d/dlo", b"", headers={"x-object-manifest": f"{bucket}/d/b%20%C3%A9/"})
+    for name, target in {"d/link": "d/t", "d/outward": "out"}.items():
+        main.swift.put_object(bucket, name, b"", headers={"x-symlink-target": f"{bucket}/{target}"})
+    cairn.use_password()
+    assert "another bucket" in cairn(verb, f"{url}/d/slo", f"s3://{other}", code=2)
+    said = cairn(verb, "-r", f"{url}/d", f"{url}/e", code=1)
+    assert all(f"d/{name} is a Swift large object" in said for name in ("slo", "dlo", "link"))
+    for name, data in {"d/slo": "d/a", "d/dlo": "d/b é/1", "d/link": "d/t", "e/outward": "out",
+                       "e/plain": "d/plain"}.items():
+        assert main.read(bucket, name).decode() == data
+    assert main.keys(other) == [] and not {"e/slo", "e/dlo", "e/link"} & set(main.keys(bucket))
+    cairn(verb, f"{url}/d/slo", f"{url}/renamed")
+    assert cairn("cp", f"{url}/renamed", "-") == "d/a"
+
+
+def test_errors_say_what_is_missing(cairn: Shell, main: User, bucket: str) -> None:
+    url = f"s3://{bucket}"
+    main.s3.put_object(Bucket=bucket, Key="tagged", Tagging="k=v")
+    policy = document(s3_statement("*", "*", "Allow"), s3_statement("GetObjectTagging", "*"))
+    assert "s3:GetObjectTagging" in Shell(main.with_new_key(policy=policy))("cp", f"{url}/tagged", f"{url}/b", code=4)
+    assert "add -r" in cairn("rm", f"{url}/*", code=5)
+    assert "credentials.toml" in cairn("share", f"{url}/tagged", "--credentials", f"{main.store.data}/secret", code=2)
+    put_in_parts(main.s3, bucket, "parts", [b"parts"])
+    main.store.cairn("bucket", "set", bucket, "--account", "main", "--quota", 5)
+    assert "size free" in cairn("mv", f"{url}/parts", f"{url}/b", code=1)

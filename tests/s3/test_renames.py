@@ -182,6 +182,40 @@ def test_policies_see_a_copy_and_a_deletion(main: User, s3: Any, bucket: str) ->
     rename(user, bucket, "plain", "target", SourceIfMatch=tags["plain"])
 
 
+@both_ways
+def test_a_bucket_policy_sees_the_source(main: User, s3: Any, bucket: str, move: Mover) -> None:
+    fill(s3, bucket, "secret/é %41", "open")
+    put_in_parts(s3, bucket, "secret/parts", [b"a"])
+    condition = {"StringEquals": {"s3:x-amz-copy-source": [f"{bucket}/secret/é %41", f"{bucket}/secret/parts"]}}
+    denial = s3_statement("PutObject", f"{bucket}/*", Principal="*", Condition=condition)
+    s3.put_bucket_policy(Bucket=bucket, Policy=document(denial))
+    assert not any(move(main, bucket, name, "new") for name in ("secret/é %41", "secret/parts"))
+    assert move(main, bucket, "open", "new")
+
+
+@both_ways
+def test_encrypting_needs_no_right_to_versions(main: User, s3: Any, bucket: str, move: Mover) -> None:
+    fill(s3, bucket, "a")
+    encrypt_by_default(s3, bucket)
+    policy = document(s3_statement("*", "*", "Allow"), s3_statement("GetObjectVersion", "*"))
+    assert move(main.with_new_key(policy=policy), bucket, "a", "b") and main.read(bucket, "b") == b"a"
+
+
+def test_no_object_replaces_what_it_refers_to(main: User, bucket: str) -> None:
+    fill(main.s3, bucket, "data é")
+    swift, path = main.swift, quote(f"{bucket}/data é")
+    swift.put_object(bucket, "link", b"", headers={"x-symlink-target": path})
+    swift.put_object(bucket, "chain", b"", headers={"x-symlink-target": f"{bucket}/link"})
+    swift.put_object(bucket, "dynamic", b"", headers={"x-object-manifest": path})
+    swift.put_object(bucket, "static", json.dumps([{"path": f"/{bucket}/data é"}]),
+                     query_string="multipart-manifest=put")
+    for name in "chain", "link", "dynamic", "static":
+        with raises_s3_error(400):
+            rename(main, bucket, name, "data é")
+        rename(main, bucket, name, "new")
+        assert main.read(bucket, "new") == "data é".encode()
+
+
 def test_preconditions_name_their_header(main: User, s3: Any, bucket: str) -> None:
     fill(s3, bucket, "a", "b")
     a, b = (s3.head_object(Bucket=bucket, Key=name)["ETag"] for name in "ab")

@@ -1,8 +1,10 @@
 //! A handle that binds the client's calls to one container.
 
 mod folder;
+mod references;
 
 pub use folder::FolderTransfer;
+pub use references::FolderReferences;
 
 use crate::{
     Client, Error, GetObject, ListObjects, PutObject, Source,

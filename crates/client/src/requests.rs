@@ -24,6 +24,6 @@ pub use crate::{
         update::{TouchObject, UpdateObject},
         usage::{FolderSize, FolderSizes},
     },
-    in_container::FolderTransfer,
+    in_container::{FolderReferences, FolderTransfer},
     write::finalize::{Ending, Uploaded},
 };

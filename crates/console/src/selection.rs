@@ -108,6 +108,11 @@ impl Selection {
         self.entries.iter().all(|entry| matches!(entry, SelectedEntry::Object(_)))
     }
 
+    /// Whether the walk is still at its start.
+    pub fn is_at_start(&self) -> bool {
+        self.cursor.index == 0 && self.cursor.marker.is_empty()
+    }
+
     pub fn is_finished(&self) -> bool {
         self.cursor.index >= self.entries.len()
     }

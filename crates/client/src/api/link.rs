@@ -254,7 +254,8 @@ impl LinkObject {
         }
         if located.hides_tags && self.options.description.is_none() {
             let message = format!(
-                "the user may not do this: a link keeps the tags of {}, and a policy denies reading them",
+                "the user may not do this: s3:GetObjectTagging: a copy keeps the tags of {}, so it \
+                 needs the right to read them",
                 self.source_object
             );
             return Err(

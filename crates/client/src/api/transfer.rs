@@ -1,6 +1,8 @@
 //! What copies and renames within the store share: storing the target, unless another object is in its way.
 
 mod copy;
+mod existing;
+pub(crate) mod references;
 mod rename;
 mod retry;
 mod write;
@@ -137,10 +139,11 @@ impl Transfer {
     /// The checks of a dry run. `expiry` gives the target's expiry for a source.
     async fn check(&self, expiry: fn(&Object) -> Option<u64>) -> Result<(), Error> {
         let source = self.show_source().await?;
+        self.check_references(&source).await?;
         match self.overwrite {
             // This call finds a missing container.
             Overwrite::Always => self.show_target().await.map(drop),
-            _ => self.target_conditions(&source, expiry(&source)).await.map(drop),
+            _ => self.equal_target(&source, expiry(&source)).await.map(drop),
         }
     }
 
@@ -150,6 +153,7 @@ impl Transfer {
         source: &LocatedRevision,
         options: CommitOptions,
     ) -> Result<Copied, Error> {
+        self.check_references(&source.object).await?;
         if self.overwrite == Overwrite::Always {
             return self.write(source, options).await;
         }
@@ -165,30 +169,24 @@ impl Transfer {
                 outcome => return outcome,
             }
         }
-        let conditions = self.target_conditions(&as_shown(source), options.delete_at).await?;
-        match self.write(source, with_conditions(conditions)).await {
+        let outcome = match self.equal_target(&as_shown(source), options.delete_at).await? {
+            None => self.write(source, with_conditions(vec![Condition::Absent])).await,
+            // An equal target is written again. Otherwise two moves in opposite directions could each take the other's
+            // source for their copy, and delete both.
+            Some(Object { entry, encryption, .. }) => {
+                let unchanged =
+                    vec![Condition::Version(entry.version), Condition::Size(entry.size)];
+                if encryption.is_some() && source.object.encryption.is_none() {
+                    Box::pin(self.link_target_again(with_conditions(unchanged))).await
+                } else {
+                    self.write(source, with_conditions(unchanged)).await
+                }
+            }
+        };
+        match outcome {
             Err(Error::Precondition(_)) if options.conditions.is_empty() => Err(self.exists()),
             outcome => outcome,
         }
-    }
-
-    /// The conditions under which the target may be written. Fails if another object is in the way.
-    ///
-    /// An equal target is written again. Otherwise two moves in opposite directions could each take the other's source
-    /// for their copy, and delete both.
-    async fn target_conditions(
-        &self,
-        source: &Object,
-        expiry: Option<u64>,
-    ) -> Result<Vec<Condition>, Error> {
-        let Some(target) = self.show_target().await? else { return Ok(vec![Condition::Absent]) };
-        // A link would take the encryption from an encrypted copy of plaintext.
-        let is_equal = is_copy_of(&target, source, expiry)
-            && target.encryption.is_some() == source.encryption.is_some();
-        if self.overwrite != Overwrite::IfEqual || !is_equal {
-            return Err(self.exists());
-        }
-        Ok(vec![Condition::Version(target.entry.version), Condition::Size(target.entry.size)])
     }
 
     /// Returns the source's new state, if a change of it may have caused the error. Otherwise returns the error.
@@ -225,18 +223,4 @@ fn as_shown(located: &LocatedRevision) -> Object {
 /// When the object ceases to exist under its name, in seconds since 1970.
 fn expiry_of(object: &Object) -> Option<u64> {
     object.entry.current_until.or(object.entry.delete_at)
-}
-
-/// Whether `target` is known to have the data and the metadata of `source`, is encrypted if that is, and has this expiry.
-fn is_copy_of(target: &Object, source: &Object, expiry: Option<u64>) -> bool {
-    let etag = |Object { entry, .. }: &Object| entry.notes.etag.clone().or_else(|| entry.etag());
-    let has_same_data = target.entry.size == source.entry.size
-        && etag(source).is_some()
-        && etag(target) == etag(source);
-    let is_as_private = target.encryption.is_some() || source.encryption.is_none();
-    has_same_data
-        && is_as_private
-        && !target.entry.drained
-        && target.description == source.description
-        && expiry_of(target) == expiry
 }

@@ -35,6 +35,11 @@ enum AddressList {
 impl Credentials {
     /// Parses a credentials file. Errors never quote the text, because it contains the key.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
+        if text.split_whitespace().count() == 1 && !text.contains(['"', '\'']) {
+            return Err("it has one word, like the cluster's secret: use a user's file, such as \
+                credentials.toml in the server's data directory"
+                .to_owned());
+        }
         let file: CredentialsFile = toml::from_str(text).map_err(|error| {
             let cause = error.span().and_then(|span| model::text::lookalike(text, span.start));
             cause.unwrap_or_else(|| error.message().to_owned())

@@ -1,14 +1,19 @@
 //! Copies or moves the objects of one folder into another.
 
-use super::InContainer;
+use super::{FolderReferences, InContainer};
 use crate::{Error, ListObjects, Overwrite};
 use boxed::boxed;
 use model::{Condition, ObjectEntry, ObjectName};
+use std::sync::Arc;
+use tokio::sync::OnceCell;
 
 /// The objects of one folder, and their names in another. A folder is a prefix that is empty or ends with `/`.
 ///
 /// Pass each entry of [`Self::list`] to [`Self::move_entry`] or [`Self::copy_entry`], [`Self::JOBS`] at a time. Neither
 /// keeps any state: the remaining sources are what is left of a move, so repeating it resumes it.
+///
+/// A Swift large object or symlink that refers into the source folder fails, and so does the move of what it refers to.
+/// The first entry waits for a listing of the whole folder, which finds those.
 #[derive(Clone)]
 pub struct FolderTransfer {
     source: InContainer,
@@ -17,6 +22,7 @@ pub struct FolderTransfer {
     target_prefix: String,
     overwrite: Overwrite,
     dry_run: bool,
+    references: Arc<OnceCell<FolderReferences>>,
 }
 
 impl FolderTransfer {
@@ -37,6 +43,7 @@ impl FolderTransfer {
             target_prefix: target_prefix.to_owned(),
             overwrite: Overwrite::default(),
             dry_run: false,
+            references: Arc::default(),
         };
         if transfer.is_within_source(target_prefix) {
             let container = &source.container;
@@ -66,6 +73,7 @@ impl FolderTransfer {
     /// [Renames](crate::Client::rename_object) one object of the folder.
     #[boxed]
     pub async fn move_entry(&self, entry: &ObjectEntry) -> Result<(), Error> {
+        self.references().await?.check_move(&entry.name)?;
         let Some(to) = self.target_of(entry)? else {
             if !self.dry_run {
                 self.source.remove_object(&entry.name).condition(Condition::Size(0)).await?;
@@ -83,6 +91,7 @@ impl FolderTransfer {
     /// [Copies](crate::Client::copy_object) one object of the folder. Returns `false` if there was nothing to do.
     #[boxed]
     pub async fn copy_entry(&self, entry: &ObjectEntry) -> Result<bool, Error> {
+        self.references().await?.check_copy(&entry.name)?;
         let Some(to) = self.target_of(entry)? else { return Ok(false) };
         let copy = self
             .source
@@ -98,6 +107,10 @@ impl FolderTransfer {
             copy.await?;
         }
         Ok(true)
+    }
+
+    async fn references(&self) -> Result<&FolderReferences, Error> {
+        self.references.get_or_try_init(|| self.source.references_within(&self.source_prefix)).await
     }
 
     /// The new name of an object; `None` for the empty object that stands for the source folder, if the target is a

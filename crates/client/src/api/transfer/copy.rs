@@ -1,6 +1,6 @@
 //! Copies an object within the store.
 
-use super::{Copied, MAX_ATTEMPTS, Transfer, has_target, is_copy_of};
+use super::{Copied, MAX_ATTEMPTS, Transfer, existing::is_copy_of, has_target};
 use crate::{Client, Error, builder::awaitable};
 use boxed::boxed;
 use model::{AccountName, ContainerName, ObjectName};
@@ -8,7 +8,7 @@ use model::{AccountName, ContainerName, ObjectName};
 impl Client {
     /// Copies an object with its metadata and tags, but not its expiry, ACL or lock. The copy is a
     /// [link](Self::link_object), and keeps the key of an encrypted source. Plaintext is stored again if the target's
-    /// container has default encryption.
+    /// container has default encryption. A Swift large object or symlink is copied only within its container.
     pub fn copy_object(
         &self,
         account: &AccountName,

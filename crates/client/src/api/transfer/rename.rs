@@ -11,7 +11,8 @@ use crate::{
 use boxed::boxed;
 use cipher::WrappingKey;
 use model::{
-    AccountName, Cause, Condition, ContainerName, MovedFrom, Object, ObjectName, Protection, level,
+    AccountName, Cause, Condition, ContainerName, MovedFrom, Object, ObjectName, Protection,
+    Subject, level,
 };
 
 impl Client {
@@ -100,7 +101,15 @@ impl RenameObject {
             version: entry.version,
             modified: entry.modified,
         });
-        self.transfer.store(source, options).await
+        self.transfer.store(source, options).await.map_err(|error| {
+            let is_full = matches!(&error, Error::Exhausted(error)
+                if matches!(error.subject, Subject::Container | Subject::Account));
+            if is_atomic && is_full && entry.parts.is_some() {
+                error.after("the rename of a multipart object needs the object's size free")
+            } else {
+                error
+            }
+        })
     }
 
     /// Deletes the source if it still is as `seen` before its copy. Otherwise returns its new state.

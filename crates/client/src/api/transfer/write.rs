@@ -2,10 +2,13 @@
 
 use super::{Copied, Transfer};
 use crate::{
-    Error, Source, Stored, api::link::Linked, read::locate::LocatedRevision,
-    rpc::container_handle::ContainerHandle, write::commit::CommitOptions,
+    Download, Error, Source, Stored,
+    api::link::Linked,
+    read::locate::{LocateMode, LocatedRevision, locate_revision},
+    rpc::container_handle::ContainerHandle,
+    write::commit::CommitOptions,
 };
-use model::{ErrorCondition, Notes, Object, redirects_of};
+use model::{Description, ErrorCondition, ErrorKind, Notes, Object, Subject, Which, redirects_of};
 
 /// Why the data is stored again.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -24,11 +27,11 @@ impl Transfer {
     ) -> Result<Copied, Error> {
         // An upload could not use the key of an encrypted source.
         if source.object.encryption.is_some() {
-            return self.link(source, options).await;
+            return self.link(&self.source, source, options).await;
         }
         let reason = match self.key {
             Some(_) => Rewrite::ToEncrypt,
-            None => match self.link(source, options.clone()).await {
+            None => match self.link(&self.source, source, options.clone()).await {
                 Err(error) if error.condition() == Some(ErrorCondition::NeedsEncryption) => {
                     Rewrite::ToEncrypt
                 }
@@ -39,8 +42,16 @@ impl Transfer {
         Box::pin(self.rewrite(&source.object, options, reason)).await
     }
 
+    /// Stores a new version of the target with its own data, and so with its own key.
+    pub(super) async fn link_target_again(&self, options: CommitOptions) -> Result<Copied, Error> {
+        let target =
+            locate_revision(&self.target, &self.to, Which::Current, LocateMode::Data).await?;
+        self.link(&self.target, &target, options).await
+    }
+
     async fn link(
         &self,
+        handle: &ContainerHandle,
         source: &LocatedRevision,
         mut options: CommitOptions,
     ) -> Result<Copied, Error> {
@@ -49,7 +60,7 @@ impl Transfer {
         }
         let link = self
             .client
-            .link_object(&self.source.account, &self.source.container, &self.from)
+            .link_object(&handle.account, &handle.container, &source.object.entry.name)
             .to(&self.target.account, &self.target.container, &self.to)
             .autocreate(false)
             .commit_options(options);
@@ -63,7 +74,7 @@ impl Transfer {
         options: CommitOptions,
         reason: Rewrite,
     ) -> Result<Copied, Error> {
-        let mut description = source.description.clone();
+        let description = rewritten_description(source);
         if reason == Rewrite::ToEncrypt && !redirects_of(&description.properties).is_empty() {
             return Err(Error::invalid(format!(
                 "{} is a Swift large object or symlink, whose data would stay unencrypted in other \
@@ -71,14 +82,7 @@ impl Transfer {
                 self.from, self.to
             )));
         }
-        if source.entry.parts.is_some() {
-            // The ETag and a composite checksum describe parts that the copy does not have.
-            description.notes = Notes::default();
-            description.checksum.take_if(|checksum| checksum.composite);
-        }
-        let ContainerHandle { account, container, .. } = &self.source;
-        let get = self.client.get_object(account, container, &self.from);
-        let download = get.version(source.entry.version).await?;
+        let download = self.download(&self.source, source).await?;
         let length = download.length();
         let data = Source::stream(download).sized(length);
 
@@ -99,6 +103,36 @@ impl Transfer {
         let Stored { version, id, time, failures, .. } = put.await.map_err(with_read_error)?;
         Ok(Copied { version, id, time, failures })
     }
+
+    /// Downloads the current version, and fails with a conflict unless it is as `seen`. A download by the version's
+    /// number would need another right, and would include later appends.
+    pub(super) async fn download(
+        &self,
+        handle: &ContainerHandle,
+        seen: &Object,
+    ) -> Result<Download, Error> {
+        let name = &seen.entry.name;
+        let mut get = self.client.get_object(&handle.account, &handle.container, name);
+        get.handle = handle.clone();
+        let download = get.await?;
+        let state = |Object { entry, .. }: &Object| (entry.version, entry.size, entry.modified);
+        if state(download.object()) != state(seen) {
+            let message = format!("{name} has changed meanwhile: try again");
+            return Err(model::Error::new(ErrorKind::Conflict, Subject::Object, message).into());
+        }
+        Ok(download)
+    }
+}
+
+/// The metadata of a copy whose data is stored again.
+pub(super) fn rewritten_description(source: &Object) -> Description {
+    let mut description = source.description.clone();
+    if source.entry.parts.is_some() {
+        // The ETag and a composite checksum describe parts that the copy does not have.
+        description.notes = Notes::default();
+        description.checksum.take_if(|checksum| checksum.composite);
+    }
+    description
 }
 
 /// The download's own error in place of the upload's, which would say only that its source failed.

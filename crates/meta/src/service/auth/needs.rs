@@ -104,6 +104,8 @@ pub(super) struct Needs<'a> {
     pub(super) continued_upload: Option<&'a v1::UploadRef>,
     /// The completed upload whose version the request reads.
     pub(super) read_upload: Option<&'a v1::UploadRef>,
+    /// The source of a rename.
+    pub(super) renamed_from: Option<&'a str>,
     /// The request's preconditions, as S3's headers.
     pub(super) preconditions: Vec<(&'static str, &'a str)>,
     /// Whether a precondition compares the object with a value, and so reveals that value.

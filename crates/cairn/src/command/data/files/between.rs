@@ -77,7 +77,7 @@ impl StoreTransfer<'_> {
                 async move {
                     let name = from.relative(&entry.name);
                     let (source, target) = (from.join(name), to.join(name));
-                    let result = self.entry(transfer, entry, exclusions).await;
+                    let result = self.entry(transfer, from, entry, exclusions).await;
                     progress.advance(bytes);
                     let result = result.map_err(|error| self.advise(error, &target));
                     (self.change(&source, &target), bytes, result)
@@ -94,15 +94,17 @@ impl StoreTransfer<'_> {
     async fn entry(
         &self,
         transfer: &FolderTransfer,
+        from: &ObjectUrl,
         entry: &ObjectEntry,
         exclusions: &Exclusions,
     ) -> Result<Outcome, Error> {
-        if self.verb() == Verb::Move && !folder::may_serve_excluded(entry, exclusions) {
+        let is_move = self.verb() == Verb::Move;
+        if is_move && !folder::serves_excluded(self.context, from, entry, exclusions).await? {
             return transfer.move_entry(entry).await.map(|()| Outcome::Changed);
         }
-        // The folder's marker that a move leaves for excluded files is copied as `cp` would.
+        // The folder's marker that a move leaves for excluded files is copied as `cp` would, but has not moved.
         let is_copied = transfer.clone().overwrite(Overwrite::Always).copy_entry(entry).await?;
-        Ok(if is_copied { Outcome::Changed } else { Outcome::Unchanged })
+        Ok(if is_copied && !is_move { Outcome::Changed } else { Outcome::Unchanged })
     }
 
     async fn apply(&self, from: &ObjectUrl, to: &ObjectUrl) -> anyhow::Result<()> {

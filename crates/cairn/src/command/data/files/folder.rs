@@ -6,7 +6,7 @@ use crate::command::{
     data::object::{Exclusions, ObjectContext, is_directory_marker},
 };
 use client::{Error, ListObjects};
-use futures::{Stream, StreamExt, TryStreamExt};
+use futures::{Stream, StreamExt, TryStreamExt, future};
 use gateway::resolve;
 use model::{ObjectEntry, ObjectName, Subject};
 use std::ffi::OsStr;
@@ -42,13 +42,34 @@ pub fn may_serve_excluded(entry: &ObjectEntry, exclusions: &Exclusions) -> bool 
     is_directory_marker(entry) && !exclusions.is_empty()
 }
 
+/// Whether an object is the marker of a folder within `top` that has excluded objects.
+pub async fn serves_excluded(
+    context: &ObjectContext,
+    top: &ObjectUrl,
+    entry: &ObjectEntry,
+    exclusions: &Exclusions,
+) -> Result<bool, Error> {
+    if !may_serve_excluded(entry, exclusions) {
+        return Ok(false);
+    }
+    let name = entry.name.as_str();
+    let prefix = format!("{}/", name.strip_suffix('/').unwrap_or(name));
+    let is_excluded =
+        |entry: ObjectEntry| future::ready(exclusions.excludes(top.relative(&entry.name)));
+    listing(context, top).prefix(&prefix).entries().try_any(is_excluded).await
+}
+
 /// The size that users see.
 pub fn size_of_entry(entry: &ObjectEntry) -> u64 {
     resolve::logical_entry(entry).0.size
 }
 
 pub fn nothing_matches(url: &ObjectUrl) -> anyhow::Error {
-    model::Error::not_found(Subject::Object, format!("no object matches {url}")).into()
+    let mut message = format!("no object matches {url}");
+    if url.key.contains('*') {
+        message += ": a URL has no wildcards, so name the folder and add -r";
+    }
+    model::Error::not_found(Subject::Object, message).into()
 }
 
 /// Says of a missing bucket what to do, and of a missing object whether a folder has its name.
@@ -63,6 +84,9 @@ pub async fn explain(
     {
         let message = format!("{url} is a folder, and no object: add -r");
         return model::Error::not_found(Subject::Object, message).into();
+    }
+    if matches!(error.downcast_ref(), Some(Error::NoSuchObject(_))) && url.key.contains('*') {
+        return nothing_matches(url);
     }
     let bucket = OsStr::new(url.bucket.as_str());
     missing::name_container(error, &context.client, &context.account, bucket).await

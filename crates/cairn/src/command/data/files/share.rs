@@ -51,7 +51,13 @@ pub async fn run(context: &ObjectContext, args: &ShareArgs) -> anyhow::Result<()
         return folder::explained(context, &url, create(context, &url, args)).await;
     }
     if let Some(text) = &args.end {
-        let ended = client.share_links().end(args.user.as_ref(), &link_id(text)?).await?;
+        let ended = match client.share_links().end(args.user.as_ref(), &link_id(text)?).await {
+            Err(Error::NotFound(error)) if args.user.is_none() => {
+                let message = format!("{error}; an operator ends another user's link with --user");
+                return Err(model::Error::not_found(error.subject, message).into());
+            }
+            ended => ended?,
+        };
         output.show(&LinkView::new(ended), |link| {
             format!("the link to {} stops working within five seconds", link.object())
         })?;

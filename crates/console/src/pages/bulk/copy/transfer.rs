@@ -10,7 +10,7 @@ use crate::{
     markup::plain_name,
     pages::bulk::round::{Outcome, Round},
     request::UserRequest,
-    selection::SelectedObject,
+    selection::{SelectedEntry, SelectedObject, Selection},
 };
 use client::{Error, ErrorKind, ObjectName, Overwrite, Which, requests::FolderTransfer};
 use futures::future::join_all;
@@ -57,6 +57,9 @@ impl Transfer<'_> {
     pub async fn step(&self, round: &mut Round) -> Result<()> {
         // The user's session may have ended since the last batch.
         self.request.user.current(&self.request.gateway).await?;
+        if round.selection.is_at_start() {
+            self.check_references(&round.selection).await?;
+        }
         let list = round.selection.list(self.request.client());
         let batch = round.selection.next_batch(list, BATCH).await?;
         let outcomes = join_all(batch.iter().map(|object| Box::pin(self.object(object)))).await;
@@ -64,6 +67,18 @@ impl Transfer<'_> {
             match outcome {
                 Err(error) if self.is_single_object => return Err(error),
                 outcome => round.record(&object.name, outcome),
+            }
+        }
+        Ok(())
+    }
+
+    /// Rejects a folder with a Swift large object or symlink that refers into it. Later rounds could not remember which
+    /// names to leave.
+    async fn check_references(&self, selection: &Selection) -> Result<()> {
+        let bucket = self.request.client().container(&self.source.account, &self.source.name);
+        for entry in &selection.entries {
+            if let SelectedEntry::Folder(prefix) = entry {
+                bucket.references_within(prefix).await?.check_all()?;
             }
         }
         Ok(())

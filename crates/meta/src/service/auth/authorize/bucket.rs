@@ -23,6 +23,7 @@ use model::{
 use s3::{
     access::{AccessRequest, Keys, ObjectFacts, has_policies, needs_object_tags},
     operation::Operation,
+    query::escape_path,
     settings::BucketSettings,
     storage_class::{STANDARD, StorageClasses},
 };
@@ -90,6 +91,7 @@ impl BucketDecider<'_> {
         request.context.operation = match self.user.call.rpc.name {
             "CreateUpload" => Operation::CreateMultipartUpload,
             "StorePart" => Operation::UploadPart,
+            _ if self.needs.renamed_from.is_some() => Operation::RenameObject,
             _ => request.context.operation,
         };
         request.grant = (self.reach >= need.right).into();
@@ -221,6 +223,11 @@ impl BucketDecider<'_> {
             if let Ok(value) = HeaderValue::from_str(value) {
                 headers.insert(name, value);
             }
+        }
+        if let (Some(source), Some((_, bucket))) = (self.needs.renamed_from, &self.bucket.name)
+            && let Ok(value) = HeaderValue::from_str(&escape_path(&format!("{bucket}/{source}")))
+        {
+            headers.insert("x-amz-copy-source", value);
         }
         if let Some(class) = self.storage_class()? {
             headers.insert("x-amz-storage-class", class);

@@ -211,6 +211,7 @@ impl<'a> Needs<'a> {
     /// The commit of a rename deletes the source, after comparing it with the request.
     fn add_for_rename(&mut self, source: Option<&'a v1::MovedFrom>) {
         let Some(source) = source else { return };
+        self.renamed_from = Some(&source.object);
         for action in [Action::DeleteObject, Action::GetObject] {
             let need = Need::new(action, numbered(&source.object, None));
             self.actions.push(Need { is_on_source: true, ..need });
