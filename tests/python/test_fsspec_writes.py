@@ -145,6 +145,22 @@ def test_a_key_appends_to_any_object(server, make_key, client, fs, settings, enc
     assert bytes(sorted(bucket.read("new"))) == b"1234"
 
 
+def test_an_append_that_stores_the_object_again_keeps_the_appends_in_place(server, make_key, client, fs):
+    bucket = client.container("logs")
+    server.cairn("bucket", "create", "logs", "-a", bucket.account, "--versioning", "unlimited")
+    app = type(fs)(**make_key("--bucket", "logs"))
+    bucket.put("a", b"")
+
+    def append(filesystem, byte):
+        for _ in range(8):
+            with filesystem.open("logs/a", "ab") as file:
+                file.write(byte)
+
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(append, [app, fs], [b"1", b"2"]))
+    assert bytes(sorted(bucket.read("a"))) == b"1" * 8 + b"2" * 8
+
+
 def test_an_append_is_encrypted_where_the_bucket_asks_for_that(main, bucket):
     rules = {"Rules": [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}]}
     main.s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration=rules)

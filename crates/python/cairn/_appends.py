@@ -97,6 +97,7 @@ class Appender:
             "media_type": old.media_type, "properties": old.properties, "tags": old.tags or None, "policy": old.policy,
             "expires": old.expires, "encrypt": old.encrypted,
         }
-        whole: PutOptions = {"if_version": old.version, "size": old.size + (self._options.get("size") or self._size)}
+        size = old.size + (self._options.get("size") or self._size)
+        whole: PutOptions = {"if_version": old.version, "if_size": old.size, "size": size}
         with closing(old_pieces):
             return self._bucket.put(self._name, chain(old_pieces, self._pieces()), **kept | self._options | whole)

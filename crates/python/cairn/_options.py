@@ -31,6 +31,7 @@ class PutOptions(TypedDict, total=False):
     autocreate: bool  # create a missing container and its account; off by default
     if_absent: bool
     if_version: int | None
+    if_size: int | None  # the object's present size, since an append keeps its version
     write_timeout: float | None  # seconds for the cluster to accept each MiB, and to finish after the last
 
 

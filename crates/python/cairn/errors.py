@@ -71,7 +71,7 @@ class AlreadyExists(Error, FileExistsError):
 
 
 class PreconditionFailed(Error):
-    """The condition `if_absent` or `if_version` does not hold. Nothing was stored."""
+    """The condition `if_absent`, `if_version` or `if_size` does not hold. Nothing was stored."""
 
     kind = "precondition"
 

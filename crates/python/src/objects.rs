@@ -140,6 +140,9 @@ pub fn put(client: &Client, arguments: &Arguments, source: Source) -> Result<Put
     if let Some(precondition) = arguments.get("precondition")? {
         put = put.condition(Condition::Latest(precondition));
     }
+    if let Some(size) = arguments.get("if_size")? {
+        put = put.condition(Condition::Size(size));
+    }
     Ok(with!(
         put, arguments,
         mime_type: String, expect_etag: String, kms_key: String,
