@@ -157,7 +157,11 @@ fn errors_distinguish_a_frozen_container_from_a_non_empty_one() {
         );
         in_container.create_container().versioning(Versioning::Unlimited).await.unwrap();
         let first = in_container.put_object(&object, "").await.unwrap();
-        assert_eq!(first.etag(), "d41d8cd98f00b204e9800998ecf8427e", "an MD5 is computed by default");
+        assert_eq!(
+            first.etag(),
+            "d41d8cd98f00b204e9800998ecf8427e",
+            "an MD5 is computed by default"
+        );
         let second = in_container.put_object(&object, "x").await.unwrap();
         let method = in_container.show_object(&object).await.unwrap().method;
         assert_eq!(method, in_container.locate_object(&object).await.unwrap().object.method);

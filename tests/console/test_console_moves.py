@@ -69,6 +69,23 @@ def test_nothing_is_replaced_unasked(main, bucket, browser, page):
     assert origins(main, bucket)["to/d/a"] == "d/a"
 
 
+def test_no_file_gets_the_name_of_a_folder_and_no_rename_merges_folders_unasked(main, bucket, browser):
+    names = ["file", "one/a", "two/b"]
+    fill(main, bucket, *names)
+    refused = [
+        ("rename", "file", {"to_name": "one"}),
+        ("rename", "one/", {"to_name": "file", "taken": "replace"}),
+        ("copy", "one/", {"to_prefix": "file"}),
+        ("rename", "one/", {"to_name": "two"}),
+    ]
+    for page, selected, fields in refused:
+        assert run_rounds(browser, page, select(selected), **fields).status == 409, (page, selected, fields)
+    assert main.keys(bucket) == names
+    assert run_rounds(browser, "rename", select("one/"), to_name="two", taken="skip").done == 1
+    assert run_rounds(browser, "move", select("file"), to_prefix="file").done == 1
+    assert main.keys(bucket) == ["file/file", "two/a", "two/b"]
+
+
 def test_an_interrupted_transfer_is_repeated(main, bucket, browser):
     fill(main, bucket, "d/a", "d/b")
     other = main.bucket()

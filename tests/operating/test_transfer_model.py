@@ -38,6 +38,7 @@ def without_modes(tree: Tree) -> Tree:
 
 class CommandLine(Route):
     minds_clashes = True
+    minds_inner_clashes = True
 
     def __init__(self, store: Store, seed: int, directory: Path) -> None:
         super().__init__(store, seed, directory)
@@ -77,6 +78,8 @@ class CommandLine(Route):
 
 
 class Console(Route):
+    minds_clashes = True
+
     def __init__(self, store: Store, seed: int, directory: Path) -> None:
         super().__init__(store, seed, directory)
         name, password = None, None

@@ -1,8 +1,10 @@
 //! A handle that binds the client's calls to one container.
 
+mod clashes;
 mod folder;
 mod references;
 
+pub use clashes::FileOrFolder;
 pub use folder::FolderTransfer;
 pub use references::FolderReferences;
 

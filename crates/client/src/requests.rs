@@ -24,6 +24,6 @@ pub use crate::{
         update::{TouchObject, UpdateObject},
         usage::{FolderSize, FolderSizes},
     },
-    in_container::{FolderReferences, FolderTransfer},
+    in_container::{FileOrFolder, FolderReferences, FolderTransfer},
     write::finalize::{Ending, Uploaded},
 };

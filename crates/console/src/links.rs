@@ -52,7 +52,9 @@ pub fn last_segment(name: &str) -> &str {
 pub fn parse_folder_path(typed: &str) -> Result<String> {
     let path = typed.trim().trim_matches('/');
     if path.split('/').any(|segment| ["", ".", ".."].contains(&segment)) {
-        return Err(ConsoleError::invalid("a folder needs a name other than `.` or `..`"));
+        return Err(ConsoleError::invalid(
+            "write a path like photos/2027, without `.`, `..` or two slashes in a row",
+        ));
     }
     Ok(format!("{path}/"))
 }

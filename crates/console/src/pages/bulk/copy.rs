@@ -50,7 +50,7 @@ const RENAME: round::Action = round::Action {
     ongoing: "Renaming",
     done: "Renamed",
     failed: "Not renamed",
-    advice: "To try these again, rename the old folder once more.",
+    advice: "To try these again, rename the old folder once more, and skip the files that exist.",
     ..COPY
 };
 
@@ -198,6 +198,13 @@ async fn run(
         if_exists: IfExists::parse(request.text("taken")).at("taken")?,
         is_single_object,
     };
+    if selection.is_at_start() {
+        let bucket = request.client().container(&target.account, &target.name);
+        transfer.names.check_clashes(&bucket, transfer.is_move).await.at(field)?;
+        if operation == Operation::Rename && transfer.if_exists == IfExists::Fail {
+            transfer.names.check_no_merge(&bucket).await.at(field)?;
+        }
+    }
     let back = selection.folder.link("folder", &[]);
     let mut round = Round::begin(request, selection)?;
     while round.continues() {

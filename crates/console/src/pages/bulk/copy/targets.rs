@@ -8,7 +8,7 @@ use crate::{
     markup::plain_name,
     selection::{SelectedEntry, SelectedObject, Selection},
 };
-use client::ObjectName;
+use client::{ErrorKind, InContainer, ObjectName};
 use std::collections::BTreeSet;
 
 /// The beginning of the names of one entry, before and after.
@@ -85,6 +85,38 @@ impl TargetNames {
             }
         }
         Ok(Self { mappings, is_same_bucket })
+    }
+
+    /// Rejects a new file with the name of a folder, and the reverse. `is_move` tells that the sources go.
+    pub async fn check_clashes(&self, target: &InContainer, is_move: bool) -> Result<()> {
+        for Mapping { from, to, .. } in &self.mappings {
+            let moved = (is_move && self.is_same_bucket).then_some(from.as_str());
+            if let Some(rival) = target.rival_of(to, moved).await? {
+                let kind = if rival.ends_with('/') { "a folder" } else { "a file" };
+                let text = format!(
+                    "{} is {kind} already, and a download cannot restore a file and a folder of one \
+                     name: choose another name",
+                    plain_name(rival.trim_end_matches('/'))
+                );
+                return Err(ConsoleError::new(ErrorKind::AlreadyExists, &text));
+            }
+        }
+        Ok(())
+    }
+
+    /// Rejects a target folder that exists, because nobody could separate the two afterwards.
+    pub async fn check_no_merge(&self, target: &InContainer) -> Result<()> {
+        for Mapping { to, .. } in &self.mappings {
+            if to.ends_with('/') && target.has_file_or_folder(to).await? {
+                let text = format!(
+                    "the folder {} exists already. To merge the two, or to resume a rename, choose \
+                     to skip or to replace the files that exist",
+                    plain_name(to)
+                );
+                return Err(ConsoleError::new(ErrorKind::AlreadyExists, &text));
+            }
+        }
+        Ok(())
     }
 
     /// The target of an object; `None` if it is there already.

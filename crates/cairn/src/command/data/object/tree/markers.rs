@@ -1,22 +1,15 @@
 //! Directory markers: empty objects that stand for directories, as Swift clients create them.
 
+use client::requests::FileOrFolder;
 use gateway::resolve::IndirectKind;
 use model::ObjectEntry;
 
 /// The media type of a directory marker.
-pub const MIME_TYPE: &str = "application/directory";
+pub const MIME_TYPE: &str = FileOrFolder::MARKER_TYPES[0];
 
-/// An older media type for directories.
-const OLD_MIME_TYPE: &str = "text/directory";
-
-/// Whether an object stands for a directory: by its media type, or by a slash at its end.
+/// Whether an object stands for a directory. A large object or a symlink does not, although it may be empty.
 pub fn is_directory(entry: &ObjectEntry) -> bool {
-    let mime_type = entry.mime_type.split(';').next().unwrap_or_default().trim();
-    let has_directory_type = [MIME_TYPE, OLD_MIME_TYPE].contains(&mime_type);
-    let has_data = entry.size > 0
-        || entry
-            .properties
-            .as_ref()
-            .is_some_and(|properties| IndirectKind::of(entry, properties).is_some());
-    !has_data && (has_directory_type || entry.name.as_str().ends_with('/'))
+    let properties = entry.properties.as_ref();
+    let is_indirect = properties.is_some_and(|it| IndirectKind::of(entry, it).is_some());
+    FileOrFolder::is_marker(entry) && !is_indirect
 }
