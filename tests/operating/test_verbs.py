@@ -11,7 +11,7 @@ import pytest
 
 from support.data import content, unique
 from support.objects import put_in_parts
-from support.policies import document, s3_statement
+from support.policies import document, s3_statement, statement
 from support.store import MIB, Store, User
 from support.waiting import TIMEOUT_SECONDS
 
@@ -230,6 +230,21 @@ def test_encryption_and_expiry_make_objects_differ(cairn: Shell, bucket: str, op
     folders = ["other", "plain"] if option == "--encrypt" else ["plain", "other"]
     for unchanged in (0, 1):
         assert cairn.rows("cp", "-r", *(f"{url}/{name}" for name in folders))[-1]["unchanged"] == unchanged
+
+
+def test_a_copy_needs_the_right_to_its_kms_key_and_a_rename_does_not(store: Store, main: User, bucket: str) -> None:
+    key, other, name = unique("key"), main.bucket(), unique("member")
+    store.cairn("kms", "create", f"{main.account}:{key}")
+    main.s3.put_object(Bucket=bucket, Key="pay", Body=b"1", ServerSideEncryption="aws:kms", SSEKMSKeyId=key)
+    member = store.user(f"{main.account}:{name}", "member")
+    policy = document(s3_statement("*", "*", "Allow"), statement("Deny", "kms:Decrypt", "*"))
+    store.cairn("iam", "policy", "put", member.name, "-", input=policy.encode())
+    store.cairn("iam", "user", "set", member.name, "--attach", name)
+    for verb in "cp", "mv":
+        assert "kms:Decrypt" in Shell(member)(verb, f"s3://{bucket}/pay", f"s3://{other}/", code=4)
+    Shell(member)("mv", f"s3://{bucket}/pay", f"s3://{bucket}/wage")
+    Shell(main)("cp", f"s3://{bucket}/wage", f"s3://{other}/")
+    assert (main.keys(bucket), main.keys(other)) == (["wage"], ["wage"])
 
 
 def test_excluded_files_keep_their_folders(cairn: Shell, main: User, bucket: str) -> None:

@@ -40,8 +40,9 @@ class Client:
 
     def run(self, *words: object, code: int = 0, **more: Any) -> subprocess.CompletedProcess[str]:
         """Runs `cairn object WORDS`."""
+        more.setdefault("stdin", subprocess.DEVNULL)
         done = subprocess.run([self.binary, "object", *map(str, words)], env=self.environment, capture_output=True,
-                              text=True, timeout=TIMEOUT_SECONDS, **{"stdin": subprocess.DEVNULL} | more)
+                              text=True, timeout=TIMEOUT_SECONDS, **more)
         assert done.returncode == code, (words, done.stdout, done.stderr)
         return done
 
