@@ -161,6 +161,17 @@ def test_an_append_that_stores_the_object_again_keeps_the_appends_in_place(serve
     assert bytes(sorted(bucket.read("a"))) == b"1" * 8 + b"2" * 8
 
 
+def test_an_append_takes_no_object_from_its_kms_key(server, client, fs):
+    bucket = client.container("box")
+    server.cairn("kms", "create", f"{bucket.account}:pay")
+    bucket.put("a", b"1", kms_key="pay")
+    with pytest.raises(ValueError, match="kms_key="), fs.open("box/a", "ab") as file:
+        file.write(b"2")
+    with fs.open("box/a", "ab", kms_key="pay") as file:
+        file.write(b"3")
+    assert (bucket.read("a"), bucket.stat("a").has_kms_key) == (b"13", True)
+
+
 def test_an_append_is_encrypted_where_the_bucket_asks_for_that(main, bucket):
     rules = {"Rules": [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}]}
     main.s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration=rules)

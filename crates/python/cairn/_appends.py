@@ -100,4 +100,7 @@ class Appender:
         size = old.size + (self._options.get("size") or self._size)
         whole: PutOptions = {"if_version": old.version, "if_size": old.size, "size": size}
         with closing(old_pieces):
+            # Only operators can look up the key's name, and another key could let more users read the object.
+            if old.has_kms_key and not self._options.get("kms_key"):
+                raise Invalid(f"{self._name} has a KMS key, and an append stores it again: pass that key as kms_key=")
             return self._bucket.put(self._name, chain(old_pieces, self._pieces()), **kept | self._options | whole)

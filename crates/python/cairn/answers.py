@@ -88,6 +88,7 @@ class ObjectInfo(ObjectEntry):
     tags: dict[str, str]
     method: str | None
     encrypted: bool = False  # `hash` is then that of the ciphertext
+    has_kms_key: bool = False
 
 
 @dataclass(frozen=True)

@@ -5,7 +5,7 @@ use crate::{
     error::{BindingError, Result},
 };
 use client::{
-    AccountName, Client, Condition, ContainerName, Description, Error, GetObject, Object,
+    AccountName, Client, Condition, ContainerName, Description, Error, GetObject, KeyId, Object,
     ObjectName, Overwrite, PutObject, Source, requests::TrustLevel, types::Timings,
 };
 use serde_json::{Value, json};
@@ -177,5 +177,7 @@ pub fn object_json(object: &Object) -> Value {
     object_json["tags"] = json!(object.description.tags);
     object_json["method"] = json!(object.method);
     object_json["encrypted"] = json!(object.encryption.is_some());
+    let key = object.encryption.as_ref().map(KeyId::of);
+    object_json["has_kms_key"] = json!(matches!(key, Some(KeyId::Kms { .. })));
     object_json
 }
