@@ -291,7 +291,7 @@ fn run_object_commands(store: &Store, scene: &Scene, container: &str, policy: &s
     }
     let download_dir = scene.path(format!("{container}-back"));
     let line = ["object", "save", "-r", container, download_dir.to_str().unwrap(), "--json"];
-    store.cli(&line[..5]).assert_error_with_notes(1, &["skipped p: it was drained"]);
+    store.cli(&line[..5]).assert_error_with_notes(1, &["skipped s3://", "/p: it was drained"]);
 }
 
 #[test]
