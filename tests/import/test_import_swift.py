@@ -12,7 +12,7 @@ from importing import Import, Proxy, differences
 
 from support.data import content, md5, unique
 from support.store import Store
-from support.waiting import eventually
+from support.waiting import eventually, eventually_true
 
 pytestmark = pytest.mark.long
 
@@ -92,6 +92,16 @@ def test_a_swift_account_arrives(old, store):
         assert [headers.get("x-container-" + name) for name in names] == ["red", None, "1", ".r:*"]
 
     eventually(has_the_settings)
+
+
+@pytest.mark.parametrize("old", ["cairn"], indirect=True)
+def test_a_public_container_stays_public_among_private_buckets(old):
+    old.put_container("site", {"X-Container-Read": ".r:*"})
+    old.put_object("site", "page", b"1")
+    with Store("--private-buckets") as store:
+        url, _ = store.user().swift.get_auth()
+        Import(store, old.url, "--token-file", old.token).run("--finish")
+        eventually_true(lambda: store.fetch("GET", f"{url}/site/page").status == 200)
 
 
 @pytest.mark.parametrize("old", ["openstack"], indirect=True)

@@ -5,7 +5,6 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from support.console import ConsoleSession
 from support.data import unique
 from support.store import raises_s3_error
 
@@ -176,21 +175,12 @@ def test_private_buckets_have_the_defaults_of_aws(strict):
         user.bucket(ACL="public-read", ObjectOwnership="ObjectWriter")
 
 
-def test_the_console_creates_private_buckets_too(strict):
-    bucket = unique("console")
-    browser = ConsoleSession(strict.store, strict.name, bucket, strict.password)
-    browser.params["account"] = strict.account
-    assert browser.post("files").status_code == 303
-    assert all(strict.s3.get_public_access_block(Bucket=bucket)["PublicAccessBlockConfiguration"].values())
-    with raises_s3_error(400, "AccessControlListNotSupported"):
-        strict.s3.put_object(Bucket=bucket, Key="k", ACL="public-read")
-
-
 def test_a_repeated_creation_completes_the_defaults_of_an_unused_bucket(strict):
-    # Swift leaves a container as an interrupted CreateBucket does.
-    unused, used = unique("unused"), unique("used")
-    strict.swift.put_container(unused)
-    strict.swift.put_container(used)
+    unused, used = strict.bucket(), strict.bucket()
+    for bucket in (unused, used):
+        # This leaves a bucket as an interrupted CreateBucket does.
+        strict.s3.delete_public_access_block(Bucket=bucket)
+        strict.s3.delete_bucket_ownership_controls(Bucket=bucket)
     strict.s3.put_object(Bucket=used, Key="k")
     strict.s3.create_bucket(Bucket=unused)
     strict.s3.create_bucket(Bucket=used)

@@ -18,7 +18,7 @@ use model::{Action, DEFAULT_ACCOUNT, Right};
 use operator::{ClientExt, Cluster};
 use s3::{
     access::{AccessRequest, ConditionContext, ServiceRequest, decide, decide_not_denied},
-    settings::{BucketSettings, ObjectOwnership, PublicAccess, S3BucketConfig},
+    settings::BucketSettings,
 };
 use serde::de::DeserializeOwned;
 use std::{fmt::Display, ops::Deref, str::FromStr, sync::Arc, time::Duration};
@@ -278,33 +278,10 @@ impl UserRequest {
         self.require_account(account).await?;
         let client = self.client().with_unique_bucket_names();
         let is_new = client.create_container(account, container).await?;
-        let defaults = self.bucket_defaults();
-        if is_new && !defaults.is_empty() {
-            // A user who may create buckets need not have the right to configure them.
-            let access = ClusterAccess::of_gateway(&self.gateway).for_follow_up();
-            let created = access.client().show_container(account, container).await?;
-            for config in defaults {
-                let stored = config.to_stored_form(account)?;
-                access.client().put_document(&created, config.kind(), stored).await?;
-            }
-            self.gateway.invalidate_container(account, container);
+        if is_new {
+            self.gateway.configure_new_bucket(account, container).await?;
         }
         Ok(is_new)
-    }
-
-    /// The configurations that the gateway's settings give to a new bucket, as in S3's CreateBucket.
-    fn bucket_defaults(&self) -> Vec<S3BucketConfig> {
-        let settings = &self.gateway.config.s3;
-        if settings.private_buckets {
-            vec![
-                S3BucketConfig::PublicAccess(PublicAccess::BLOCKED),
-                S3BucketConfig::Ownership(ObjectOwnership::BucketOwnerEnforced),
-            ]
-        } else if settings.ignore_public_acls {
-            vec![S3BucketConfig::PublicAccess(PublicAccess::ACLS_IGNORED)]
-        } else {
-            Vec::new()
-        }
     }
 
     /// Evicts the cached users and keys after a change that may have been made.

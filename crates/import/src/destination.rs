@@ -188,6 +188,7 @@ impl<'a> Target<'a> {
     }
 
     /// Creates a bucket. With a gateway it gets the defaults of S3, and its name is reserved among all accounts.
+    /// Without one, the source's Swift ACLs decide on its public access.
     pub async fn create(
         &self,
         bucket: &ContainerName,
@@ -203,6 +204,7 @@ impl<'a> Target<'a> {
                 .client
                 .create_container(self.account, bucket)
                 .versioning(Versioning::OFF)
+                .without_private_defaults()
                 .await
                 .map(drop)
                 .map_err(at_cluster),

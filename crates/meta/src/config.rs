@@ -27,6 +27,8 @@ pub struct Config {
     pub shared_settings: String,
     /// The URL of the S3 API that this process serves, for share links.
     pub s3_url: Option<String>,
+    /// Whether new buckets block public access, and have ACLs disabled.
+    pub private_buckets: bool,
     /// After a restore: how long the previous metadata nodes must be silent before chunk servers accept control
     /// requests from this node.
     pub takeover_after: Duration,
@@ -116,6 +118,7 @@ impl Config {
             step_interval: Duration::from_secs(1),
             shared_settings: String::new(),
             s3_url: None,
+            private_buckets: false,
             takeover_after: Duration::from_secs(10 * 60),
             address,
             partitions: Self::DEFAULT_PARTITIONS,

@@ -900,6 +900,9 @@ pub struct ClusterMap {
     /// The replica set of each partition that is not in set 0.
     #[prost(map = "uint32, uint32", tag = "17")]
     pub partition_sets: ::std::collections::HashMap<u32, u32>,
+    /// Whether the sending node has `--private-buckets`.
+    #[prost(bool, tag = "18")]
+    pub private_buckets: bool,
 }
 /// The fields are as in `model::clock::ClockStep`.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1395,6 +1398,9 @@ pub struct CreateContainerRequest {
     pub quota: ::core::option::Option<u64>,
     #[prost(message, repeated, tag = "7")]
     pub properties: ::prost::alloc::vec::Vec<Property>,
+    /// The caller configures the container's public access, so `--private-buckets` does not. Needs RIGHT_CLUSTER.
+    #[prost(bool, tag = "8")]
+    pub without_private_defaults: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct UpdateContainerRequest {

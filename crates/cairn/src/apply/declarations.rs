@@ -138,6 +138,12 @@ impl DeclaredIdentity {
 }
 
 impl DeclaredBucket {
+    /// Whether the declaration takes the place of the public access block of `--private-buckets`.
+    pub fn decides_public_access(&self) -> bool {
+        self.configs.contains_key(&DocumentKind::PublicAccess)
+            || self.policy().is_some_and(Policy::is_public)
+    }
+
     /// A bucket without any declared setting.
     pub fn new(origin: String, account: AccountName, name: ContainerName) -> Self {
         Self {

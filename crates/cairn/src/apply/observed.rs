@@ -22,6 +22,8 @@ pub struct ObservedState {
     pub storage_policies: Vec<PolicyName>,
     /// The storage policies below the cluster's minimum parity.
     pub forbidden_policies: Vec<PolicyName>,
+    /// Whether the metadata nodes have `--private-buckets`.
+    pub private_buckets: bool,
     /// All identities of the accounts that have declared identities, or principals in a declared bucket policy.
     pub identities: BTreeMap<IdentityName, Identity>,
     /// The existing accounts among those that are declared, or are principals of a declared policy.
@@ -62,6 +64,7 @@ impl ObservedState {
         let mut state = Self {
             forbidden_policies: names.filter(|name| !goals.allows(&map, name)).cloned().collect(),
             storage_policies: map.policies.iter().map(|policy| policy.name.clone()).collect(),
+            private_buckets: client.has_private_buckets().await?,
             users: users.into_iter().map(|user| (user.name, user.role)).collect(),
             keys_created_by_users: created_by_users.map(|key| key.id.clone()).collect(),
             keys: keys.into_iter().map(|key| (key.id.clone(), key)).collect(),

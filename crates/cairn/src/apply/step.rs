@@ -198,8 +198,11 @@ impl BucketChange {
             Self::Create(stale) => {
                 // As in CreateBucket: the reservation is in another partition, and can be replaced until the bucket exists.
                 reserve_name(client, bucket, stale.as_ref()).await?;
-                let is_new =
-                    client.create_container(account, name).versioning(Versioning::OFF).await?;
+                let mut create = client.create_container(account, name).versioning(Versioning::OFF);
+                if bucket.decides_public_access() {
+                    create = create.without_private_defaults();
+                }
+                let is_new = create.await?;
                 reserve_name(client, bucket, None).await?;
                 return Ok(is_new);
             }

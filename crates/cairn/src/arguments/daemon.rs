@@ -2,7 +2,7 @@
 
 use crate::config::{
     AuditFlags, ChunkFlags, ClusterFlags, GatewayFlags, HttpFlags, LimitsFlags, MetaFlags,
-    MetadataFlags, MetricsFlags, MinioStore, S3Flags, ServerFlags, TransferFlags,
+    MetadataFlags, MetricsFlags, MinioStore, NewBucketFlags, S3Flags, ServerFlags, TransferFlags,
 };
 use clap::Args;
 use std::path::PathBuf;
@@ -55,6 +55,8 @@ pub struct ServerArgs {
     #[command(flatten)]
     pub s3: S3Flags,
     #[command(flatten)]
+    pub new_buckets: NewBucketFlags,
+    #[command(flatten)]
     pub metadata: MetadataFlags,
     #[command(flatten)]
     pub metrics: MetricsFlags,
@@ -84,6 +86,8 @@ pub struct GatewayArgs {
     #[command(flatten)]
     pub s3: S3Flags,
     #[command(flatten)]
+    pub new_buckets: NewBucketFlags,
+    #[command(flatten)]
     pub metrics: MetricsFlags,
     #[command(flatten)]
     pub audit: AuditFlags,
@@ -105,6 +109,8 @@ pub struct MetaArgs {
     pub common: CommonArgs,
     #[command(flatten)]
     pub metadata: MetadataFlags,
+    #[command(flatten)]
+    pub new_buckets: NewBucketFlags,
     #[command(flatten)]
     pub metrics: MetricsFlags,
     #[command(flatten)]

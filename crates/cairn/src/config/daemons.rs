@@ -161,7 +161,7 @@ impl ServerSettings {
         let limits = args.transfer.over(args.common.limits.over(file.limits));
         let metadata = args.metadata.over(file.metadata);
         let gateway = args.http.over(file.gateway);
-        let mut s3 = args.s3.over(file.s3);
+        let mut s3 = args.s3.over(args.new_buckets.over(file.s3));
 
         let data = section.data.clone().unwrap_or_else(|| DEFAULT_DATA.into());
         let name = data.to_string_lossy();
@@ -207,7 +207,14 @@ impl ServerSettings {
             secret: section.secret,
             apply: section.apply,
             chunk: chunk_config(volumes, metadata.reserve, section.disk_sleep_after)?,
-            metadata: MetadataSettings::new(metadata, policies?, policy, section.join, cluster)?,
+            metadata: MetadataSettings::new(
+                metadata,
+                policies?,
+                policy,
+                section.join,
+                cluster,
+                &s3,
+            )?,
             metadata_lag: section.metadata_lag.unwrap_or_default().0,
             listeners: ListenAddresses {
                 is_swift_optional,
@@ -279,7 +286,7 @@ impl GatewaySettings {
         drop_empty_addresses(&mut args.gateway.meta);
         let section = args.gateway.over(args.http.over(file.gateway));
         let limits = args.transfer.over(args.common.limits.over(file.limits));
-        let s3 = args.s3.over(file.s3);
+        let s3 = args.s3.over(args.new_buckets.over(file.s3));
         let swift = ListenAddress::new(
             section.listen.clone(),
             section.advertise.clone(),
@@ -376,6 +383,7 @@ impl MetaSettings {
                 DEFAULT_POLICY,
                 section.join,
                 cluster,
+                &args.new_buckets.over(file.s3),
             )?,
         })
     }

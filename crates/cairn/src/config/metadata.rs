@@ -4,6 +4,7 @@ use super::{
     ByteSize, TimeSpan,
     cluster::ClusterSection,
     policy,
+    s3::S3Section,
     section::{ArgExt, section},
 };
 use crate::failure::usage;
@@ -199,6 +200,7 @@ pub struct MetadataSettings {
     pub(super) policies: Vec<Policy>,
     join: Vec<String>,
     cluster: ClusterSection,
+    private_buckets: bool,
 }
 
 impl MetadataSettings {
@@ -209,11 +211,13 @@ impl MetadataSettings {
         default_policy: &str,
         join: Vec<String>,
         cluster: ClusterSection,
+        s3: &S3Section,
     ) -> anyhow::Result<Self> {
         let default_policy = section.default_policy.as_deref().unwrap_or(default_policy).parse()?;
         policy::check_exists(&default_policy, &policies)?;
         section.check()?;
-        Ok(Self { section, default_policy, policies, join, cluster })
+        let private_buckets = s3.has_private_buckets();
+        Ok(Self { section, default_policy, policies, join, cluster, private_buckets })
     }
 
     /// The default policy, if the operator has set one.
@@ -259,6 +263,12 @@ impl MetadataSettings {
         packer::Config { longest_wait, ..default }
     }
 
+    /// The sections, as TOML, that a joining machine receives.
+    fn shared_settings(&self, partitions: u32) -> String {
+        let s3 = if self.private_buckets { "[s3]\nprivate_buckets = true\n\n" } else { "" };
+        [self.cluster.shared_settings(), s3, &self.section.shared_settings(partitions)].concat()
+    }
+
     /// A metadata node's configuration: its defaults, overridden by the operator's settings.
     pub fn config(&self, data: PathBuf, address: String, peers: Vec<String>) -> meta::Config {
         let section = &self.section;
@@ -271,8 +281,8 @@ impl MetadataSettings {
             join: self.join.clone(),
             host: super::host_location(),
             set: self.replica_set(),
-            shared_settings: [self.cluster.shared_settings(), &section.shared_settings(partitions)]
-                .concat(),
+            shared_settings: self.shared_settings(partitions),
+            private_buckets: self.private_buckets,
             takeover_after: section.takeover_after.map_or(default.takeover_after, |s| s.0),
             partitions,
             policies: self.policies.clone(),

@@ -46,7 +46,7 @@ pub use metadata::MetadataFlags;
 pub use metrics::{MetricsDetail, MetricsFlags};
 pub use peers::Peers;
 pub use remote_volume::read_key;
-pub use s3::S3Flags;
+pub use s3::{NewBucketFlags, S3Flags};
 pub use section::ArgExt;
 pub use store_path::{
     MINIO_MARKER, MOVED_PORT_FILE, MinioStore, has_minio_data, is_store, moved_address,

@@ -59,10 +59,6 @@ section! {
         #[arg(long = "website-domain", value_name = "DOMAIN", variable = "CAIRN_WEBSITE_DOMAINS",
               list())]
         website_domains: Vec<String>,
-        /// Create buckets with public access blocked and ACLs disabled, as AWS does
-        #[arg(long, value_name = "BOOL", variable = "CAIRN_PRIVATE_BUCKETS", switch(),
-              help_default = S3Config::default().private_buckets)]
-        private_buckets: Option<bool>,
         /// Let an upload with a public ACL publish its object, in all buckets whose owners have set no public access block
         #[arg(long, value_name = "BOOL", variable = "CAIRN_ALLOW_PUBLIC_ACLS", switch(),
               help_default = S3Config::default().allow_public_acls)]
@@ -106,6 +102,16 @@ section! {
               help_default = TimeSpan(S3Config::default().lifecycle_day))]
         lifecycle_day: Option<TimeSpan>,
     }
+
+    /// The flags of `[s3]` that metadata nodes accept too.
+    #[command(next_help_heading = "S3")]
+    pub struct NewBucketFlags {
+        /// Create buckets with public access blocked and ACLs disabled, as AWS does. Set it on every
+        /// server or metadata node; on a gateway alone, it binds only that gateway
+        #[arg(long, value_name = "BOOL", variable = "CAIRN_PRIVATE_BUCKETS", switch(),
+              help_default = S3Config::default().private_buckets)]
+        private_buckets: Option<bool>,
+    }
 }
 
 /// `[[s3.webhook]]`
@@ -120,6 +126,10 @@ pub struct WebhookSection {
 }
 
 impl S3Section {
+    pub(super) fn has_private_buckets(&self) -> bool {
+        self.private_buckets.unwrap_or(S3Config::default().private_buckets)
+    }
+
     /// The S3 configuration: the gateway's defaults, overridden by the operator's settings.
     pub fn config(&self) -> anyhow::Result<S3Config> {
         let default = S3Config::default();
@@ -143,7 +153,7 @@ impl S3Section {
             enforces_region: self.region.is_some(),
             domains: check_domains(domains)?,
             website_domains: check_domains(self.website_domains.clone())?,
-            private_buckets: self.private_buckets.unwrap_or(default.private_buckets),
+            private_buckets: self.has_private_buckets(),
             allow_public_acls: self.allow_public_acls.unwrap_or(default.allow_public_acls),
             ignore_public_acls: self.ignore_public_acls.unwrap_or(default.ignore_public_acls),
             filter_bucket_list: self.filter_bucket_list.unwrap_or(default.filter_bucket_list),

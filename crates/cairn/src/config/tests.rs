@@ -281,6 +281,16 @@ fn the_s3_address_follows_the_swift_address_unless_set() {
 }
 
 #[test]
+fn metadata_nodes_and_joining_machines_get_private_buckets() {
+    let line = "cairn meta --data /m --secret /s --private-buckets";
+    let Command::Meta(args) = Cli::parse_from(line.split_whitespace()).command else { panic!() };
+    let settings = MetaSettings::new(args, SettingsFile::default()).unwrap();
+    let node = settings.metadata.config("/m".into(), "a:1".into(), vec!["a:1".into()]);
+    assert!(node.private_buckets);
+    assert!(server("cairn server", &node.shared_settings).unwrap().gateway.s3.private_buckets);
+}
+
+#[test]
 fn settings_of_s3_are_checked() {
     let hook = "[[s3.webhook]]\nname = 'a'\nurl = 'http://localhost/t0ken'\nsecret = 't0ken'\n\
                 accounts = ['acme']\n";

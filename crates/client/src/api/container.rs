@@ -30,7 +30,16 @@ impl Client {
             quota: None,
             lock: None,
             properties: Properties::new(),
+            without_private_defaults: false,
         }
+    }
+
+    /// Whether the metadata nodes have `--private-buckets`, by the cached cluster map.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn has_private_buckets(&self) -> Result<bool, Error> {
+        self.inner.metadata.map().await?;
+        Ok(self.inner.metadata.known_private_buckets())
     }
 
     /// Creates several containers with the same settings. Returns whether each is new, in input order. After an
@@ -117,6 +126,7 @@ pub struct CreateContainer {
     quota: Option<u64>,
     lock: Option<ContainerLock>,
     properties: Properties,
+    without_private_defaults: bool,
 }
 
 takes_properties!(CreateContainer: properties);
@@ -148,6 +158,14 @@ impl CreateContainer {
         self
     }
 
+    /// Leaves out the defaults of `--private-buckets`, for an operator who configures the container's public access
+    /// next. Has no effect together with [`Self::lock`].
+    #[doc(hidden)]
+    pub fn without_private_defaults(mut self) -> Self {
+        self.without_private_defaults = true;
+        self
+    }
+
     async fn run(self) -> Result<bool, Error> {
         model::check_properties(&self.properties)?;
         let policy = self.policy.map(|p| p.to_string());
@@ -168,6 +186,7 @@ impl CreateContainer {
             versioning: self.versioning.map(versioning_to),
             quota,
             properties,
+            without_private_defaults: self.without_private_defaults,
         };
         let response =
             call!(metadata, route, Write, MetadataClient::create_container, request).await?;

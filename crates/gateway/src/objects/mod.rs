@@ -9,7 +9,7 @@
 //! - State: `gateway`, `shared`, and `reserve` for the memory budget.
 //! - Authorization: `principals`, `cluster_access`, `rights` and `audit_trail`.
 //! - Reading: `reader`, `readable_data`, `large`, `md5` and `listing`.
-//! - Changing: `write`, `write_context`, `delete`, `archive` and `bucket`.
+//! - Changing: `write`, `write_context`, `delete`, `archive`, `bucket` and `new_bucket`.
 //! - Common to both: `address`, `attributes`, `encryption`, `kms` and `error`.
 //! - For replication: `remote` and `transfer_key`.
 //! - For the command line: `resolve` and `internal_metadata`.
@@ -33,6 +33,7 @@ pub(crate) mod large;
 pub(crate) mod listing;
 pub(crate) mod lookup;
 pub(crate) mod md5;
+mod new_bucket;
 pub(crate) mod principals;
 pub mod readable_data;
 pub mod reader;

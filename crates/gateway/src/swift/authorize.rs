@@ -164,11 +164,16 @@ impl SwiftCall {
         let gateway = &self.gateway;
         let settings = gateway.settings_by_name(self.account(), Some(self.container()?)).await?;
         if settings.public_access_block().block_acls {
-            let event = self.action().named(Action::PutBucketAcl).event();
-            gateway.audit(Event { outcome: Outcome::Denied, reason: Some(REASON), ..event });
-            return Err(SwiftError::with_message(StatusCode::FORBIDDEN, REASON));
+            return Err(self.refuse_publishing(REASON));
         }
         Ok(())
+    }
+
+    /// Records that the target container may not become public, and returns the error.
+    pub(crate) fn refuse_publishing(&self, reason: &'static str) -> SwiftError {
+        let event = self.action().named(Action::PutBucketAcl).event();
+        self.gateway.audit(Event { outcome: Outcome::Denied, reason: Some(reason), ..event });
+        SwiftError::with_message(StatusCode::FORBIDDEN, reason)
     }
 
     /// The error for an unauthorized caller: 401 or 403.

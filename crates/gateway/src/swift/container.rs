@@ -22,7 +22,10 @@ use client::{Container, ContainerName, PolicyName, Versioning};
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
 use model::{Action, TEMP_URL_KEYS};
 use s3::access::swift::action_to_read;
-use s3::{archive, settings::mirror::NEW_REPLICA};
+use s3::{
+    archive,
+    settings::{creation::PUBLIC_SWIFT_ACL, mirror::NEW_REPLICA},
+};
 use std::sync::Arc;
 use transport::full_body;
 
@@ -221,6 +224,7 @@ async fn put(call: &SwiftCall) -> SwiftResult {
             "The metadata name {NEW_REPLICA} is reserved."
         )));
     }
+    check_new_acls(call, &changes).await?;
     let policy = policy(call).await?;
     if let Some(policy) = &policy {
         call.gateway.note_change(&format!("storage policy {policy}"));
@@ -244,6 +248,7 @@ async fn put(call: &SwiftCall) -> SwiftResult {
         call.gateway.invalidate_container(call.account(), container);
         call.gateway.invalidate_account(call.account());
         if created? {
+            call.gateway.configure_new_container(call.account(), container).await?;
             return Ok(empty(StatusCode::CREATED));
         }
         match update_existing(call, &access, policy.as_ref(), changes.clone()).await {
@@ -253,6 +258,21 @@ async fn put(call: &SwiftCall) -> SwiftResult {
         }
     }
     Err(SwiftError::new(StatusCode::CONFLICT))
+}
+
+/// Rejects a public ACL for a new container that would block public access.
+async fn check_new_acls(
+    call: &SwiftCall,
+    changes: &SwiftMetadataChanges,
+) -> Result<(), SwiftError> {
+    let gateway = &call.gateway;
+    if rights::publishes(changes)
+        && gateway.has_private_buckets().await?
+        && gateway.container_uncached(call.account(), call.container()?).await?.is_none()
+    {
+        return Err(call.refuse_publishing(PUBLIC_SWIFT_ACL));
+    }
+    Ok(())
 }
 
 /// Handles a PUT of an existing container.

@@ -140,6 +140,7 @@ impl TryFrom<v1::ClusterMap> for ClusterMap {
             clock_steps: _,
             log_time_ahead: _,
             partition_sets: _,
+            private_buckets: _,
         } = m;
         let slot = |v1::SlotRange { first, partition }| {
             Ok((Slot(narrow(first, "slot")?), PartitionId(partition)))
@@ -174,6 +175,7 @@ impl From<ClusterMap> for v1::ClusterMap {
             clock_steps: Vec::new(),
             log_time_ahead: 0,
             partition_sets: Default::default(),
+            private_buckets: false,
             epoch: map.epoch,
             cluster: map.cluster.0.to_vec(),
             nodes: encode(map.nodes),

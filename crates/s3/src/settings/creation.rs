@@ -5,6 +5,17 @@ use crate::{Code, Error, Result, access::acl, xml::XmlElement};
 use http::HeaderMap;
 use model::{AccountName, Action, Container, Grant, Tags};
 
+/// The defaults that AWS has had since 2023, and that `--private-buckets` gives to a new bucket: public access is
+/// blocked, and ACLs are disabled.
+pub const PRIVATE_DEFAULTS: [S3BucketConfig; 2] = [
+    S3BucketConfig::PublicAccess(PublicAccess::BLOCKED),
+    S3BucketConfig::Ownership(ObjectOwnership::BucketOwnerEnforced),
+];
+
+/// Why a bucket with these defaults cannot be created with a public ACL of Swift.
+pub const PUBLIC_SWIFT_ACL: &str = "new buckets block public access: create the bucket without a \
+    public ACL, then lift the block with aws s3api delete-public-access-block";
+
 /// The settings that CreateBucket asks for.
 #[derive(Debug)]
 pub struct CreateBucketParams {
@@ -63,8 +74,8 @@ impl CreateBucketParams {
         actions.into_iter().filter_map(|(is_needed, action)| is_needed.then_some(action))
     }
 
-    /// The configurations of the new bucket, restrictive ones first. A `private` bucket gets the defaults that AWS has
-    /// had since 2023: public access is blocked, and ACLs are disabled.
+    /// The configurations of the new bucket, restrictive ones first. A `private` bucket gets [`PRIVATE_DEFAULTS`], unless
+    /// the request names another ownership.
     pub fn configs(&self, owner: &AccountName, private: bool) -> Result<Vec<S3BucketConfig>> {
         let ownership = self.ownership.or(private.then_some(ObjectOwnership::BucketOwnerEnforced));
         ownership.unwrap_or_default().check_acl(self.acl.as_deref(), owner)?;

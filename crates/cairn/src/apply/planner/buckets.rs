@@ -12,10 +12,7 @@ use diagnosis::words;
 use model::{
     Container, ContainerLock, DefaultRetention, DocumentKind, Frozen, Period, Quota, Versioning,
 };
-use s3::{
-    access::Policy,
-    settings::{PublicAccess, S3BucketConfig},
-};
+use s3::settings::{PublicAccess, S3BucketConfig};
 
 impl<'a> Planner<'a, '_> {
     pub(super) fn bucket(
@@ -71,21 +68,23 @@ impl<'a> Planner<'a, '_> {
         self.steps.push(step);
     }
 
-    /// Applies the gateway's defaults to a new bucket. An empty bucket counts as new until it has the last of them, so
-    /// that an interrupted run completes.
+    fn has_private_buckets(&self) -> bool {
+        self.options.private_buckets || self.state.private_buckets
+    }
+
+    /// Applies the defaults of `--private-buckets` to a new bucket. An empty bucket counts as new until it has the last
+    /// of them, so that an interrupted run completes.
     fn private_defaults(
         &mut self,
         bucket: &'a DeclaredBucket,
         observed: &ObservedBucket,
     ) -> Result<()> {
-        let is_new = observed.container.as_ref().is_none_or(|container| container.objects == 0)
+        let is_new = observed.container.as_ref().is_none_or(is_unused)
             && observed.configs.keys().all(|kind| *kind == DocumentKind::PublicAccess);
-        if !(self.options.private_buckets && is_new) {
+        if !(self.has_private_buckets() && is_new) {
             return Ok(());
         }
-        let is_declared = bucket.configs.contains_key(&DocumentKind::PublicAccess)
-            || bucket.policy().is_some_and(Policy::is_public);
-        if !is_declared && observed.configs.is_empty() {
+        if !bucket.decides_public_access() && observed.configs.is_empty() {
             self.config(bucket, observed, &bucket_config::public_access_block(bucket)?)?;
         }
         self.config(bucket, observed, &bucket_config::acls_disabled(bucket)?)
@@ -98,10 +97,8 @@ impl<'a> Planner<'a, '_> {
         observed: &ObservedBucket,
     ) -> Result<()> {
         let is_wanted = self.options.ignore_public_acls
-            && !self.options.private_buckets
+            && !self.has_private_buckets()
             && !bucket.configs.contains_key(&DocumentKind::PublicAccess);
-        let is_unused =
-            |container: &Container| container.objects == 0 && container.frozen != Frozen::Forever;
         let is_new = observed.container.as_ref().is_none_or(is_unused)
             && observed.configs.is_empty()
             && observed.replica.is_none();
@@ -255,6 +252,10 @@ impl<'a> Planner<'a, '_> {
         }
         Ok(())
     }
+}
+
+fn is_unused(container: &Container) -> bool {
+    container.objects == 0 && container.frozen != Frozen::Forever
 }
 
 fn lock_text(lock: ContainerLock) -> String {

@@ -113,7 +113,9 @@ impl StartRun {
     /// One round may enable the next, as a group is deleted once it has no members.
     async fn restrict_in_rounds(&self, declarations: &Declarations) -> Result<()> {
         for _ in 0..MAX_ROUNDS {
-            let Review { state, guarded } = self.review(declarations).await?;
+            let Review { mut state, guarded } = self.review(declarations).await?;
+            // The defaults of a new bucket depend on its whole declaration, which a part lacks.
+            state.private_buckets = false;
             let mut has_changed = false;
             for part in restrictions::split(&guarded.declarations, &state) {
                 let Ok(steps) = planner::plan(&part, &state, &PlanOptions::default()) else {

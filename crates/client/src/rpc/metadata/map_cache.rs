@@ -21,6 +21,7 @@ pub(super) struct CachedMap {
     features: ClusterFeatures,
     /// The replica set of each partition that is not in set 0.
     partition_sets: BTreeMap<PartitionId, SetId>,
+    private_buckets: bool,
     refreshing: bool,
     pub(super) inline_limits: InlineLimits,
 }
@@ -88,6 +89,11 @@ impl MetadataRpc {
         self.map.lock().features
     }
 
+    /// Whether the node that sent the cached map has `--private-buckets`.
+    pub fn known_private_buckets(&self) -> bool {
+        self.map.lock().private_buckets
+    }
+
     /// The replica set of each partition that is not in set 0, by the cached map.
     pub fn known_sets(&self) -> BTreeMap<PartitionId, SetId> {
         self.map.lock().partition_sets.clone()
@@ -107,7 +113,7 @@ impl MetadataRpc {
         sent_at: Instant,
     ) -> Result<Arc<ClusterMap>, Error> {
         self.time.update(response.time, sent_at);
-        let v1::ClusterMap { small_bytes, level, .. } = response;
+        let v1::ClusterMap { small_bytes, level, private_buckets, .. } = response;
         let goals = Goals::try_from(response.goals.take().unwrap_or_default())?;
         let partition_sets = std::mem::take(&mut response.partition_sets);
         let map: Arc<ClusterMap> = Arc::new(response.try_into()?);
@@ -124,6 +130,7 @@ impl MetadataRpc {
             cached.features.level = level;
         }
         cached.inline_limits.map_limit = small_bytes.into();
+        cached.private_buckets = private_buckets;
         cached.goals = Arc::new(goals);
         cached.partition_sets =
             partition_sets.into_iter().map(|(id, set)| (PartitionId(id), SetId(set))).collect();

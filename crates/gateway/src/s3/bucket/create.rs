@@ -49,7 +49,10 @@ pub async fn create(call: &mut S3Call, name: &ContainerName) -> S3Result {
     if call.caller.follows_minio() {
         params.acl = None;
     }
-    if ignores_public_acls(&call.gateway) {
+    let is_private = call.gateway.has_private_buckets().await?;
+    // Private buckets reject public ACLs instead.
+    let ignores_public_acls = call.gateway.config.s3.ignore_public_acls && !is_private;
+    if ignores_public_acls {
         let grants = params.acl.take().and_then(acl::without_public);
         params.acl = grants.and_then(|grants| acl::to_stored_form(grants, account));
     }
@@ -57,7 +60,9 @@ pub async fn create(call: &mut S3Call, name: &ContainerName) -> S3Result {
         authorize(call, action)?;
     }
     call.check_grantees(params.acl.as_deref().unwrap_or_default(), account).await?;
-    let outcome = NewBucket { gateway: &call.gateway, access, account, name }.create(&params).await;
+    let gateway = &call.gateway;
+    let bucket = NewBucket { gateway, access, account, name, is_private, ignores_public_acls };
+    let outcome = bucket.create(&params).await;
     call.gateway.invalidate_bucket(account, name);
     outcome.map_err(|error| match error.0.code {
         Code::NoSuchBucket => {
@@ -75,13 +80,15 @@ struct NewBucket<'a> {
     access: ClusterAccess,
     account: &'a AccountName,
     name: &'a ContainerName,
+    is_private: bool,
+    ignores_public_acls: bool,
 }
 
 impl NewBucket<'_> {
     async fn create(&self, params: &CreateBucketParams) -> Result<()> {
-        let Self { gateway, account, name, .. } = *self;
-        let mut configs = params.configs(account, gateway.config.s3.private_buckets)?;
-        if ignores_public_acls(gateway) {
+        let Self { gateway, account, name, is_private, ignores_public_acls, .. } = *self;
+        let mut configs = params.configs(account, is_private)?;
+        if ignores_public_acls {
             configs.insert(0, S3BucketConfig::PublicAccess(PublicAccess::ACLS_IGNORED));
         }
         // Some clients repeat CreateBucket, with the ACL of their uploads, for a bucket that exists.
@@ -109,7 +116,7 @@ impl NewBucket<'_> {
             let bucket = bucket_lookup::uncached(gateway, account, name).await?;
             params.check_existing(&bucket.container, &bucket.settings)?;
             // An earlier request may have ended between the creation and the configuration.
-            let has_defaults = gateway.config.s3.private_buckets || ignores_public_acls(gateway);
+            let has_defaults = is_private || ignores_public_acls;
             if has_defaults && is_unconfigured(&bucket) {
                 let mut stored = bucket.container.documents.clone();
                 if bucket.container.has_initial_block() {
@@ -164,11 +171,6 @@ impl NewBucket<'_> {
         let message = "Another account has a bucket with this name. Choose another name.";
         Err(Code::BucketAlreadyExists.because(message).detail("BucketName", self.name).into())
     }
-}
-
-/// Whether new buckets ignore public ACLs. Private buckets reject them instead.
-fn ignores_public_acls(gateway: &Gateway) -> bool {
-    gateway.config.s3.ignore_public_acls && !gateway.config.s3.private_buckets
 }
 
 fn only_restricts(config: &S3BucketConfig) -> bool {

@@ -213,7 +213,9 @@ impl<'a> ArchiveExtractor<'a> {
         let created = create.versioning(Versioning::Suspended).await;
         gateway.invalidate_container(account, name);
         gateway.invalidate_account(account);
-        created?;
+        if created? {
+            gateway.configure_new_container(account, name).await?;
+        }
         audit_lines::close_with(gateway, StatusCode::CREATED, None);
         gateway.container_uncached(account, name).await?.ok_or_else(SwiftError::not_found)
     }

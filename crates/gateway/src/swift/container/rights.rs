@@ -60,11 +60,7 @@ pub async fn authorize(
         call.authorize(action.named(name)).await?;
     }
     let value = |header: &str| changes.get(&internal_key(header)).and_then(Option::as_deref);
-    if [READ_ACL, WRITE_ACL]
-        .into_iter()
-        .filter_map(value)
-        .any(|acl| ContainerAcl::parse(acl).is_public())
-    {
+    if publishes(changes) {
         call.require_publishable().await?;
     }
     let archive = MODES.into_iter().find_map(|(_, header)| value(header));
@@ -88,4 +84,12 @@ pub async fn authorize_update(
         call.authorize(call.action().named(Action::PutBucketTagging)).await?;
     }
     Ok(())
+}
+
+/// Whether the changes set a public ACL.
+pub(super) fn publishes(changes: &SwiftMetadataChanges) -> bool {
+    [READ_ACL, WRITE_ACL]
+        .into_iter()
+        .filter_map(|header| changes.get(&internal_key(header))?.as_deref())
+        .any(|acl| ContainerAcl::parse(acl).is_public())
 }

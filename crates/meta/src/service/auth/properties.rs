@@ -160,6 +160,9 @@ pub(crate) fn create_container(
     message: &v1::CreateContainerRequest,
     highest_right: Right,
 ) -> Result<(), Error> {
+    if message.without_private_defaults {
+        require(Right::Cluster, highest_right, "creating a bucket without the private defaults")?;
+    }
     PropertyOwner::NewContainer.check_set(&message.properties, highest_right)
 }
 

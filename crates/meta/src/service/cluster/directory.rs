@@ -453,6 +453,7 @@ impl Services {
             level,
             partition_sets: outside_first_set.map(|(id, set)| (id.0, set.0)).collect(),
             policies_bind_all: true,
+            private_buckets: self.node.config.private_buckets,
             ..map.into()
         })
     }

@@ -1,14 +1,11 @@
 //! Applies the rules of S3's CreateBucket to a bucket that an access key creates, and its unique names to a user who
 //! asks for them.
 
-use super::next_step_id;
 use crate::{
     consensus::partition::RequestError,
     service::{Services, auth::rights::Creator},
 };
-use model::{AccountName, ContainerId, ContainerName, DocumentKind, Error, ErrorKind, Subject};
-use s3::settings::{PublicAccess, S3BucketConfig};
-use state::{Command, PutDocument};
+use model::{AccountName, ContainerName, Error, ErrorKind, Subject};
 
 impl Services {
     /// Rejects the name of a new bucket if S3 would. Otherwise the bucket would be out of S3's reach, or hide another.
@@ -37,24 +34,5 @@ impl Services {
             return Err(Error::new(ErrorKind::Conflict, Subject::Container, message).into());
         }
         Ok(())
-    }
-
-    /// Blocks public access to a new bucket. Only gateways know whether `--private-buckets` demands that.
-    pub(super) async fn block_public_access(
-        &self,
-        account: &AccountName,
-        name: &ContainerName,
-        request_id: &[u8],
-    ) -> Result<(), RequestError> {
-        let (partition, container) =
-            self.existing_container(&ContainerId::of(account, name)).await?;
-        let bytes = S3BucketConfig::PublicAccess(PublicAccess::BLOCKED).to_stored_form(account);
-        let command = Command::PutDocument(PutDocument {
-            container: container.id,
-            incarnation: container.incarnation,
-            kind: DocumentKind::PublicAccess,
-            bytes: bytes.map_err(|error| Error::internal(error.message))?,
-        });
-        self.propose(partition, &next_step_id(request_id), command).await.map(drop)
     }
 }

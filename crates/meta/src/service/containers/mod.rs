@@ -16,6 +16,7 @@ mod events;
 pub(crate) mod jobs;
 mod key_creation;
 mod listing;
+mod private_defaults;
 pub(crate) mod purge;
 pub(crate) mod replicas;
 pub(crate) mod replication;
@@ -49,6 +50,16 @@ const MAX_STEPS: u32 = state::MAX_REMOVED + 1;
 /// The request id of the next step. It is derived, so that a retry gets the recorded results.
 fn next_step_id(id: &[u8]) -> Vec<u8> {
     blake3::hash(id).as_bytes()[..RequestId::LEN].to_vec()
+}
+
+/// What a new container is for.
+#[derive(Clone, Copy, PartialEq)]
+enum Purpose {
+    Ordinary,
+    /// A mirror gives it the settings of its source.
+    Replica,
+    /// An import or a declaration decides on its public access.
+    ConfiguredByCaller,
 }
 
 impl Services {
@@ -99,6 +110,7 @@ impl Services {
     ) -> Result<v1::CreatedResponse, RequestError> {
         self.catch_up_with_policy(message.policy.as_deref()).await?;
         let request_id = message.request_id.clone();
+        let without_private_defaults = message.without_private_defaults;
         let mut new = self.new_container(message)?;
         // A mirror asks for a replica with this property, which is not stored.
         let is_replica = new.properties.remove(NEW_REPLICA).is_some();
@@ -109,8 +121,15 @@ impl Services {
         archive::record_setter(&mut new.properties, creator.as_ref().map(|it| &it.user));
         let account = new.account.clone();
         let name = new.container.clone();
+        let purpose = if is_replica {
+            Purpose::Replica
+        } else if without_private_defaults {
+            Purpose::ConfiguredByCaller
+        } else {
+            Purpose::Ordinary
+        };
         let command = Command::CreateContainer(new);
-        self.create(&account, &name, &request_id, command, is_replica, creator).await
+        self.create(&account, &name, &request_id, command, purpose, creator).await
     }
 
     pub(crate) async fn lock_container(
@@ -132,6 +151,7 @@ impl Services {
                     versioning,
                     quota,
                     properties,
+                    without_private_defaults: false,
                 };
                 let mut new = self.new_container(message)?;
                 archive::record_setter(&mut new.properties, creator.as_ref().map(|it| &it.user));
@@ -142,8 +162,8 @@ impl Services {
                 LockContainer::Existing(id, lock)
             }
         };
-        self.create(&owner, &name, &request_id, Command::LockContainer(command), false, creator)
-            .await
+        let command = Command::LockContainer(command);
+        self.create(&owner, &name, &request_id, command, Purpose::Ordinary, creator).await
     }
 
     fn new_container(
@@ -169,15 +189,21 @@ impl Services {
         name: &ContainerName,
         request_id: &[u8],
         command: Command,
-        is_replica: bool,
+        purpose: Purpose,
         creator: Option<Creator>,
     ) -> Result<v1::CreatedResponse, RequestError> {
-        let only_locks = matches!(command, Command::LockContainer(LockContainer::Existing(..)));
+        let is_replica = purpose == Purpose::Replica;
+        let is_private = purpose == Purpose::Ordinary && self.has_private_buckets(account);
         let has_access_key = creator.as_ref().is_some_and(|creator| creator.has_access_key);
-        if !only_locks {
+        if let Command::CreateContainer(new) | Command::LockContainer(LockContainer::New(new, _)) =
+            &command
+        {
             self.check_may_create(account, is_replica)?;
             if let Some(creator) = &creator {
                 Box::pin(self.check_s3_name(account, name, creator)).await?;
+            }
+            if is_private {
+                Box::pin(self.check_not_public(account, name, &new.properties)).await?;
             }
         }
         let partition = self.node.partition_for_container(&ContainerId::of(account, name))?;
@@ -185,10 +211,10 @@ impl Services {
         let CommandResponse::Created { created } = reply else {
             return Err(unexpected_result(reply));
         };
-        if created && has_access_key {
-            Box::pin(self.block_public_access(account, name, request_id)).await?;
-        }
         if created {
+            let configure =
+                self.configure_new_bucket(account, name, request_id, is_private, has_access_key);
+            Box::pin(configure).await?;
             self.reserve_name(account, name).await;
         }
         // Read-your-writes: update the account's listing before responding.

@@ -89,6 +89,7 @@ fn cluster_maps_round_trip() {
         goals: None,
         level: 0,
         policies_bind_all: false,
+        private_buckets: false,
         clock_steps: Vec::new(),
         log_time_ahead: 0,
         partition_sets: Default::default(),
