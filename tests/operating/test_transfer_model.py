@@ -38,7 +38,6 @@ def without_modes(tree: Tree) -> Tree:
 
 class CommandLine(Route):
     minds_clashes = True
-    minds_inner_clashes = True
 
     def __init__(self, store: Store, seed: int, directory: Path) -> None:
         super().__init__(store, seed, directory)
@@ -112,7 +111,7 @@ class Console(Route):
             fields["taken"] = "replace"
         outcome = run_rounds(self.session, "move", [chosen(source)], **fields)
         assert outcome.status < 500
-        return outcome.status < 400 and not outcome.failures
+        return outcome.status < 400 and not outcome.failures and 'id="clashes"' not in outcome.page
 
     def check_download(self, target: Path) -> None:
         try:

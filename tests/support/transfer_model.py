@@ -41,10 +41,9 @@ class Move(NamedTuple):
 class Route(ABC):
     """A client with one kind of key for a bucket. `objects` is the model of the folder `prefix`."""
 
-    # Whether a move is refused if its target and another file or folder have one name.
+    # Whether a move is refused if its target and another file or folder have one name, and fails if that happens within
+    # its target.
     minds_clashes = False
-    # Whether it also fails if that happens within its target.
-    minds_inner_clashes = False
     always_overwrites = False
     stops_at_failure = False
 
@@ -211,7 +210,7 @@ def check_move(route: Route) -> None:
         if is_new and any(is_below(move.target, name + "/") or (not is_folder and clash(move.target, name))
                           for name in others):
             moved, is_complete = {}, False
-        elif is_folder and route.minds_inner_clashes:
+        elif is_folder:
             is_complete &= not has_new_clash(list(pairs.values()), [it for it in others if is_below(it, move.target)])
     assert route.move(move) == is_complete, (move, sorted(bucket))
     if route.stops_at_failure and not is_complete:

@@ -1,12 +1,14 @@
 //! A handle that binds the client's calls to one container.
 
 mod clashes;
+mod cursor;
 mod folder;
 mod references;
 
 pub use clashes::FileOrFolder;
+pub use cursor::ObjectCursor;
 pub use folder::FolderTransfer;
-pub use references::FolderReferences;
+pub use references::References;
 
 use crate::{
     Client, Error, GetObject, ListObjects, PutObject, Source,

@@ -24,6 +24,6 @@ pub use crate::{
         update::{TouchObject, UpdateObject},
         usage::{FolderSize, FolderSizes},
     },
-    in_container::{FileOrFolder, FolderReferences, FolderTransfer},
+    in_container::{FileOrFolder, FolderTransfer, ObjectCursor, References},
     write::finalize::{Ending, Uploaded},
 };

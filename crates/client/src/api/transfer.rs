@@ -5,6 +5,7 @@ mod existing;
 pub(crate) mod references;
 mod rename;
 mod retry;
+pub(crate) mod segments;
 mod write;
 
 pub use copy::CopyObject;
@@ -136,15 +137,16 @@ impl Transfer {
         }
     }
 
-    /// The checks of a dry run. `expiry` gives the target's expiry for a source.
-    async fn check(&self, expiry: fn(&Object) -> Option<u64>) -> Result<(), Error> {
+    /// The checks of a dry run. `expiry` gives the target's expiry for a source. Returns the source.
+    async fn check(&self, expiry: fn(&Object) -> Option<u64>) -> Result<Object, Error> {
         let source = self.show_source().await?;
         self.check_references(&source).await?;
         match self.overwrite {
             // This call finds a missing container.
-            Overwrite::Always => self.show_target().await.map(drop),
-            _ => self.equal_target(&source, expiry(&source)).await.map(drop),
-        }
+            Overwrite::Always => self.show_target().await?,
+            _ => self.equal_target(&source, expiry(&source)).await?,
+        };
+        Ok(source)
     }
 
     /// Stores the target from a located source, if [`Self::overwrite`] permits.

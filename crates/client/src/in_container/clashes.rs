@@ -2,11 +2,12 @@
 //!
 //! No check needs a right: what the caller may not list counts as absent.
 
-use super::InContainer;
+use super::{InContainer, ObjectCursor};
 use crate::Error;
 use boxed::boxed;
 use futures::{StreamExt, TryStreamExt};
-use model::{ErrorKind, ListedName, ObjectEntry};
+use model::{ErrorKind, ListedName, ObjectEntry, ObjectName};
+use std::collections::BTreeSet;
 
 /// The name of a file, or the prefix of a folder, which is empty or ends with a slash.
 #[doc(hidden)]
@@ -62,6 +63,40 @@ impl InContainer {
         Ok(None)
     }
 
+    /// The names, without a final slash, that would be a file and a folder if some objects of the folder `from` in
+    /// `source` came into the folder `to`. `is_removed` tells the objects in `to` that the caller takes away.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn clashes_within(
+        &self,
+        to: &str,
+        source: &InContainer,
+        from: &str,
+        entries: &[ObjectEntry],
+        is_removed: &(dyn for<'name> Fn(&'name ObjectName) -> bool + Sync),
+    ) -> Result<Vec<String>, Error> {
+        let mut names = BTreeSet::new();
+        for entry in entries {
+            let Some(name) = entry.name.as_str().strip_prefix(from) else { continue };
+            // A marker of Swift has no slash at its end.
+            let slash = if FileOrFolder::is_marker(entry) { "/" } else { "" };
+            names.extend(FileOrFolder(&format!("{name}{slash}")).rivals());
+        }
+        let mut targets = ObjectCursor::new(&self.client, &self.account, &self.container, to)
+            .without_properties();
+        let mut clashes = Vec::new();
+        for name in names {
+            let rival = format!("{to}{name}");
+            // If the source has both, the target is merely its copy.
+            if absent_if_unlisted(remains(&mut targets, &rival, is_removed).await)?
+                && !source.has_file_or_folder(&format!("{from}{name}")).await?
+            {
+                clashes.push(rival.trim_end_matches('/').to_owned());
+            }
+        }
+        Ok(clashes)
+    }
+
     /// Whether a file exists, or a folder has an object.
     #[doc(hidden)]
     #[boxed]
@@ -70,7 +105,6 @@ impl InContainer {
     }
 
     async fn has_other(&self, name: &str, except: Option<&str>) -> Result<bool, Error> {
-        use ErrorKind::{Denied, Invalid, NotFound};
         let wanted = FileOrFolder(name);
         let listing = self.list_objects().prefix(name).limit(2);
         let first: Result<Vec<ObjectEntry>, Error> = if wanted.is_folder() {
@@ -80,13 +114,35 @@ impl InContainer {
             let page = listing.page().await;
             page.map(|page| page.items.into_iter().filter_map(ListedName::entry).collect())
         };
-        match first {
-            Ok(entries) => {
-                Ok(entries.iter().any(|it| wanted.covers(it) && Some(it.name.as_str()) != except))
-            }
-            // The transfer itself reports a missing container or an invalid name, in better words.
-            Err(error) if matches!(error.kind(), Denied | Invalid | NotFound) => Ok(false),
-            Err(error) => Err(error),
+        let is_other = |it: &ObjectEntry| wanted.covers(it) && Some(it.name.as_str()) != except;
+        absent_if_unlisted(first.map(|entries| entries.iter().any(is_other)))
+    }
+}
+
+/// Whether the file or the folder has an object that is not removed. Call it with ascending names.
+async fn remains(
+    objects: &mut ObjectCursor,
+    name: &str,
+    is_removed: &(dyn Fn(&ObjectName) -> bool + Sync),
+) -> Result<bool, Error> {
+    if name.parse::<ObjectName>().is_err() {
+        return Ok(false);
+    }
+    let wanted = FileOrFolder(name);
+    while let Some(entry) = objects.seek(name).await?.filter(|it| wanted.covers(it)) {
+        if !is_removed(&entry.name) {
+            return Ok(true);
         }
+        objects.next().await?;
+    }
+    Ok(false)
+}
+
+/// The transfer itself reports a missing container or an invalid name, in better words.
+fn absent_if_unlisted(exists: Result<bool, Error>) -> Result<bool, Error> {
+    use ErrorKind::{Denied, Invalid, NotFound};
+    match exists {
+        Err(error) if matches!(error.kind(), Denied | Invalid | NotFound) => Ok(false),
+        exists => exists,
     }
 }

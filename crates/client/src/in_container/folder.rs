@@ -1,6 +1,6 @@
 //! Copies or moves the objects of one folder into another.
 
-use super::{FolderReferences, InContainer};
+use super::{InContainer, References};
 use crate::{Error, ListObjects, Overwrite};
 use boxed::boxed;
 use model::{Condition, ObjectEntry, ObjectName};
@@ -13,7 +13,8 @@ use tokio::sync::OnceCell;
 /// keeps any state: the remaining sources are what is left of a move, so repeating it resumes it.
 ///
 /// A Swift large object or symlink that refers into the source folder fails, and so does the move of what it refers to.
-/// The first entry waits for a listing of the whole folder, which finds those.
+/// The first entry waits for a listing of the whole folder, which finds those. A move also looks for referrers outside
+/// the folder, where Swift's clients put them.
 #[derive(Clone)]
 pub struct FolderTransfer {
     source: InContainer,
@@ -22,7 +23,8 @@ pub struct FolderTransfer {
     target_prefix: String,
     overwrite: Overwrite,
     dry_run: bool,
-    references: Arc<OnceCell<FolderReferences>>,
+    copy_references: Arc<OnceCell<References>>,
+    move_references: Arc<OnceCell<References>>,
 }
 
 impl FolderTransfer {
@@ -43,7 +45,8 @@ impl FolderTransfer {
             target_prefix: target_prefix.to_owned(),
             overwrite: Overwrite::default(),
             dry_run: false,
-            references: Arc::default(),
+            copy_references: Arc::default(),
+            move_references: Arc::default(),
         };
         if transfer.is_within_source(target_prefix) {
             let container = &source.container;
@@ -73,7 +76,8 @@ impl FolderTransfer {
     /// [Renames](crate::Client::rename_object) one object of the folder.
     #[boxed]
     pub async fn move_entry(&self, entry: &ObjectEntry) -> Result<(), Error> {
-        self.references().await?.check_move(&entry.name)?;
+        let references = self.move_references.get_or_try_init(|| self.all_references()).await?;
+        references.check_move(&entry.name)?;
         let Some(to) = self.target_of(entry)? else {
             if !self.dry_run {
                 self.source.remove_object(&entry.name).condition(Condition::Size(0)).await?;
@@ -83,6 +87,7 @@ impl FolderTransfer {
         let rename = self
             .source
             .rename_object(&entry.name, &to)
+            .references_checked()
             .to_container(&self.target.account, &self.target.container)
             .overwrite(self.overwrite);
         if self.dry_run { rename.check().await } else { rename.await.map(drop) }
@@ -91,7 +96,8 @@ impl FolderTransfer {
     /// [Copies](crate::Client::copy_object) one object of the folder. Returns `false` if there was nothing to do.
     #[boxed]
     pub async fn copy_entry(&self, entry: &ObjectEntry) -> Result<bool, Error> {
-        self.references().await?.check_copy(&entry.name)?;
+        let references = self.copy_references.get_or_try_init(|| self.inner_references()).await?;
+        references.check_copy(&entry.name)?;
         let Some(to) = self.target_of(entry)? else { return Ok(false) };
         let copy = self
             .source
@@ -109,8 +115,16 @@ impl FolderTransfer {
         Ok(true)
     }
 
-    async fn references(&self) -> Result<&FolderReferences, Error> {
-        self.references.get_or_try_init(|| self.source.references_within(&self.source_prefix)).await
+    async fn inner_references(&self) -> Result<References, Error> {
+        let mut references = References::new(&self.source);
+        references.add_folder(&self.source_prefix).await?;
+        Ok(references)
+    }
+
+    async fn all_references(&self) -> Result<References, Error> {
+        let mut references = self.inner_references().await?;
+        references.search().await?;
+        Ok(references)
     }
 
     /// The new name of an object; `None` for the empty object that stands for the source folder, if the target is a

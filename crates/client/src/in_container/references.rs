@@ -1,106 +1,243 @@
-//! Finds the Swift large objects and symlinks of a folder that refer into that folder.
+//! Finds the Swift large objects and symlinks that a copy or a move would break.
+//!
+//! References have no index, and an ordinary move must not list its whole container. So the search covers the moved
+//! folder, the names from which clients derive those of segments, and one page of the container. Only a typical name of
+//! a segment has the whole container listed.
 
 use super::InContainer;
 use crate::{
     Error,
-    api::transfer::references::{Reference, ReferenceKind, if_readable, refusal},
+    api::transfer::{
+        references::{Reference, ReferenceKind, if_readable, in_use, refusal},
+        segments::SegmentName,
+    },
 };
 use boxed::boxed;
-use futures::TryStreamExt;
-use model::{ObjectEntry, ObjectName, redirects_of};
+use model::{
+    ContainerName, ErrorKind, ListedName, Listing, ObjectEntry, ObjectName, Version, redirects_of,
+};
 use std::collections::{BTreeMap, BTreeSet};
 
 const PROBLEM: &str = "is found by their present names in this folder";
 
-/// The manifests and symlinks of a folder that refer into it, and what they refer to. A move of the folder would break
-/// them, and their copies would depend on the original.
+/// In a container of at most this many objects, every reference is found.
+const PAGE_SIZE: u32 = 1000;
+
+/// The manifests and symlinks that refer to some objects of one container.
+///
+/// Add the folders and the names of a transfer, [search](Self::search), and then check each name. Do so before anything
+/// moves, because a manifest is found by its name.
 #[doc(hidden)]
-#[derive(Default)]
-pub struct FolderReferences {
-    referrers: BTreeSet<ObjectName>,
-    /// Each name that is referred to, and one of its referrers.
-    names: BTreeMap<String, ObjectName>,
+pub struct References {
+    source: InContainer,
+    /// Where referrers remain to be looked for, and where that is done.
+    pending: BTreeSet<(ContainerName, Place)>,
+    searched: BTreeSet<(ContainerName, Place)>,
+    /// The containers that had to be searched wholly, but that the caller may not read.
+    denied: BTreeSet<ContainerName>,
+    /// The referrers that refer into their own added folder. Their copies would depend on the original.
+    inner_referrers: BTreeSet<ObjectName>,
+    /// Each name that is referred to, and the path of one of its referrers.
+    names: BTreeMap<String, String>,
     /// The same for the prefixes of dynamic large objects.
-    prefixes: BTreeMap<String, ObjectName>,
+    prefixes: BTreeMap<String, String>,
 }
 
-impl InContainer {
-    /// Lists a whole folder to find the references within it.
-    #[doc(hidden)]
-    #[boxed]
-    pub async fn references_within(&self, folder: &str) -> Result<FolderReferences, Error> {
-        match self.find_references(folder, true).await {
-            // A listing with properties needs the right to read every object.
-            Err(Error::Denied(_)) => self.find_references(folder, false).await,
-            result => result,
+/// A part of a container. Each kind sorts before those that it covers.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Place {
+    All,
+    FirstPage,
+    Object(String),
+}
+
+type Page = Listing<ObjectEntry>;
+
+/// Where the page before ended.
+type Marker = Option<(String, Option<Version>)>;
+
+impl References {
+    /// Sends no request.
+    pub fn new(source: &InContainer) -> Self {
+        Self {
+            source: source.clone(),
+            pending: BTreeSet::new(),
+            searched: BTreeSet::new(),
+            denied: BTreeSet::new(),
+            inner_referrers: BTreeSet::new(),
+            names: BTreeMap::new(),
+            prefixes: BTreeMap::new(),
         }
     }
 
-    async fn find_references(
-        &self,
-        folder: &str,
-        lists_properties: bool,
-    ) -> Result<FolderReferences, Error> {
-        let mut found = FolderReferences::default();
-        let mut entries = self.list_objects().prefix(folder).properties(lists_properties).entries();
-        while let Some(entry) = entries.try_next().await? {
-            let may_refer = match &entry.properties {
-                Some(properties) => !redirects_of(properties).is_empty(),
-                None => entry.size == 0 || entry.notes.bytes.is_some(),
-            };
-            if !may_refer {
-                continue;
-            }
-            for reference in if_readable(self.references_of(&entry).await)? {
-                let is_within = reference.name.starts_with(folder) || reference.covers(folder);
-                if is_within && reference.is_in(&self.account, &self.container) {
-                    found.add(&entry.name, reference);
+    /// Lists a whole folder, finds the references within it, and adds its objects. A copy needs no search after this.
+    #[boxed]
+    pub async fn add_folder(&mut self, folder: &str) -> Result<(), Error> {
+        let source = self.source.clone();
+        let mut after = None;
+        loop {
+            let page = source.page_for_references(folder, after).await?;
+            for entry in page.items.into_iter().filter_map(ListedName::entry) {
+                self.add_places(&entry.name, Some(folder));
+                for reference in source.references_of(&entry).await? {
+                    let is_within = reference.name.starts_with(folder) || reference.covers(folder);
+                    if is_within && reference.is_in(&source.account, &source.container) {
+                        self.inner_referrers.insert(entry.name.clone());
+                    }
+                    self.insert(&source, entry.name.as_str(), reference);
                 }
             }
+            after = page.next;
+            if after.is_none() {
+                return Ok(());
+            }
         }
-        Ok(found)
     }
 
-    async fn references_of(&self, entry: &ObjectEntry) -> Result<Vec<Reference>, Error> {
-        let properties = match &entry.properties {
-            Some(properties) => properties.clone(),
-            None => self.show_object(&entry.name).await?.properties,
+    /// Adds an object that is to move.
+    pub fn add_name(&mut self, name: &ObjectName) {
+        self.add_places(name, None);
+    }
+
+    /// Notes where the referrers of an object may be, except within a folder that is `listed` anyway.
+    fn add_places(&mut self, name: &ObjectName, listed: Option<&str>) {
+        let container = &self.source.container;
+        let segment = SegmentName::new(container, name);
+        let is_listed = |name: &str| {
+            segment.home == *container && listed.is_some_and(|folder| name.starts_with(folder))
         };
-        self.client.references((&self.account, &self.container), &entry.name, &properties).await
+        let manifests = segment.manifests().filter(|name| !is_listed(name));
+        let mut places = Vec::from_iter(manifests.map(|name| Place::Object(name.to_owned())));
+        if !is_listed("") {
+            places.push(if segment.is_typical() { Place::All } else { Place::FirstPage });
+        }
+        self.pending.extend(places.into_iter().map(|place| (segment.home.clone(), place)));
+        if segment.home != *container && listed != Some("") {
+            self.pending.insert((container.clone(), Place::FirstPage));
+        }
     }
-}
 
-impl FolderReferences {
-    fn add(&mut self, referrer: &ObjectName, reference: Reference) {
-        self.referrers.insert(referrer.clone());
+    /// Looks for the referrers of what was added since the last search. It can be repeated after a failure.
+    #[boxed]
+    pub async fn search(&mut self) -> Result<(), Error> {
+        while let Some(next) = self.pending.first().cloned() {
+            let (container, place) = &next;
+            let is_covered = self.searched.contains(&(container.clone(), Place::All))
+                && !self.denied.contains(container);
+            if !is_covered && !self.searched.contains(&next) {
+                let home = self.source.client.container(&self.source.account, container);
+                match self.search_place(&home, place).await {
+                    Err(Error::Denied(_)) if *place == Place::All => {
+                        self.denied.insert(container.clone());
+                    }
+                    Err(Error::Denied(_)) => {}
+                    // The move itself reports a missing source.
+                    Err(error) if error.kind() == ErrorKind::NotFound => {}
+                    result => result?,
+                }
+            }
+            self.pending.remove(&next);
+            self.searched.insert(next);
+        }
+        Ok(())
+    }
+
+    async fn search_place(&mut self, home: &InContainer, place: &Place) -> Result<(), Error> {
+        if let Place::Object(name) = place {
+            let references = home.client.references_by_name((&home.account, &home.container), name);
+            for reference in references.await? {
+                self.insert(home, name, reference);
+            }
+            return Ok(());
+        }
+        let mut after = None;
+        loop {
+            let page = match place {
+                Place::All => home.page("", after, true).await?,
+                _ => home.page_for_references("", after).await?,
+            };
+            for entry in page.items.into_iter().filter_map(ListedName::entry) {
+                for reference in home.references_of(&entry).await? {
+                    self.insert(home, entry.name.as_str(), reference);
+                }
+            }
+            after = page.next;
+            if after.is_none() || *place == Place::FirstPage {
+                return Ok(());
+            }
+        }
+    }
+
+    fn insert(&mut self, home: &InContainer, referrer: &str, reference: Reference) {
+        if !reference.is_in(&self.source.account, &self.source.container) {
+            return;
+        }
         let referred = match reference.kind {
             ReferenceKind::Prefix => &mut self.prefixes,
             ReferenceKind::Segment | ReferenceKind::Nested => &mut self.names,
         };
-        referred.insert(reference.name, referrer.clone());
+        referred.insert(reference.name, format!("{}/{referrer}", home.container));
     }
 
-    /// Fails unless the whole folder can be transferred.
-    pub fn check_all(&self) -> Result<(), Error> {
-        self.referrers.first().map_or(Ok(()), |name| Err(refusal(name, PROBLEM)))
+    /// Fails unless the added folders can be copied wholly.
+    pub fn check_folders(&self) -> Result<(), Error> {
+        self.inner_referrers.first().map_or(Ok(()), |name| Err(refusal(name, PROBLEM)))
     }
 
     pub(super) fn check_copy(&self, name: &ObjectName) -> Result<(), Error> {
-        if self.referrers.contains(name) { Err(refusal(name, PROBLEM)) } else { Ok(()) }
+        if self.inner_referrers.contains(name) { Err(refusal(name, PROBLEM)) } else { Ok(()) }
     }
 
-    pub(super) fn check_move(&self, name: &ObjectName) -> Result<(), Error> {
+    /// Fails if the move of an added object would break a reference.
+    pub fn check_move(&self, name: &ObjectName) -> Result<(), Error> {
         self.check_copy(name)?;
         let text = name.as_str();
-        let mut prefixes = (0..=text.len()).filter_map(|end| text.get(..end));
-        let referrer =
-            self.names.get(text).or_else(|| prefixes.find_map(|prefix| self.prefixes.get(prefix)));
-        match referrer {
-            None => Ok(()),
-            Some(referrer) => Err(Error::invalid(format!(
-                "{name} stays, because the Swift large object or symlink {referrer} takes its data \
-                 from it"
-            ))),
+        let prefixes = (0..=text.len()).filter_map(|end| self.prefixes.get(text.get(..end)?));
+        // The prefix of a dynamic large object may cover its own name.
+        let own_path = format!("{}/{name}", self.source.container);
+        let mut referrers = self.names.get(text).into_iter().chain(prefixes);
+        if let Some(referrer) = referrers.find(|referrer| **referrer != own_path) {
+            return Err(in_use(name, referrer));
         }
+        let segment = SegmentName::new(&self.source.container, name);
+        if segment.is_typical() && self.denied.contains(&segment.home) {
+            return Err(Error::invalid(format!(
+                "{name} stays, because it is named like a segment of a Swift large object in \
+                 bucket {0}: move it as a user who may list and read all of {0}, or copy it",
+                segment.home
+            )));
+        }
+        Ok(())
+    }
+}
+
+impl InContainer {
+    async fn references_of(&self, entry: &ObjectEntry) -> Result<Vec<Reference>, Error> {
+        let (client, container) = (&self.client, (&self.account, &self.container));
+        let found = match &entry.properties {
+            Some(properties) if !redirects_of(properties).is_empty() => {
+                if_readable(Box::pin(client.references(container, &entry.name, properties)).await)
+            }
+            None if entry.size == 0 || entry.notes.bytes.is_some() => {
+                client.references_by_name(container, entry.name.as_str()).await
+            }
+            _ => return Ok(Vec::new()),
+        };
+        found.map_err(|error| {
+            error.after(&format!("cannot tell what {}/{} refers to", self.container, entry.name))
+        })
+    }
+
+    /// A page with properties or, if the caller may not read every object, without them.
+    async fn page_for_references(&self, prefix: &str, after: Marker) -> Result<Page, Error> {
+        match self.page(prefix, after.clone(), true).await {
+            Err(Error::Denied(_)) => self.page(prefix, after, false).await,
+            result => result,
+        }
+    }
+
+    async fn page(&self, prefix: &str, after: Marker, properties: bool) -> Result<Page, Error> {
+        let list = self.list_objects().prefix(prefix).properties(properties).limit(PAGE_SIZE);
+        list.resume(after.unwrap_or_default()).page().await
     }
 }

@@ -40,7 +40,7 @@ impl CopyObject {
     /// Fails as the copy would if the source is missing, or an object is in the target's way. Changes nothing.
     #[boxed]
     pub async fn check(self) -> Result<(), Error> {
-        self.transfer.check(|_| None).await
+        self.transfer.check(|_| None).await.map(drop)
     }
 
     async fn run(self) -> Result<Copied, Error> {

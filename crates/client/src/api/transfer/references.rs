@@ -3,7 +3,7 @@
 //! A transfer takes only the manifest or the link, whose references stay as they are. So it must not replace or move what
 //! they name, or pass for an independent copy.
 
-use super::Transfer;
+use super::{Transfer, segments::SegmentName};
 use crate::{Client, Error};
 use model::{AccountName, ContainerName, Object, ObjectName, Properties, redirects_of};
 use serde::Deserialize;
@@ -97,6 +97,20 @@ impl Client {
         Ok(all)
     }
 
+    /// Like [`Self::references`], for a name that may be missing, invalid, or not readable by the caller.
+    pub(crate) async fn references_by_name(
+        &self,
+        (account, container): (&AccountName, &ContainerName),
+        name: &str,
+    ) -> Result<Vec<Reference>, Error> {
+        let Ok(name) = name.parse::<ObjectName>() else { return Ok(Vec::new()) };
+        let references = async {
+            let object = self.show_object(account, container, &name).await?;
+            self.references((account, container), &name, &object.properties).await
+        };
+        if_readable(Box::pin(references).await)
+    }
+
     async fn nested_references(&self, reference: &Reference) -> Result<Vec<Reference>, Error> {
         let Reference { account, container, name, .. } = reference;
         let Ok(name) = name.parse::<ObjectName>() else { return Ok(Vec::new()) };
@@ -149,6 +163,44 @@ impl Transfer {
         }
         Ok(())
     }
+
+    /// Rejects the move of a dynamic large object whose own data, of `size` bytes, is one of its segments.
+    pub(super) fn check_own_data(&self, properties: &Properties, size: u64) -> Result<(), Error> {
+        let (account, container) = (&self.source.account, &self.source.container);
+        let is_own_segment = Reference::of_dynamic_manifest(account, properties)
+            .is_some_and(|it| it.is_in(account, container) && it.covers(self.from.as_str()));
+        if is_own_segment && size > 0 {
+            return Err(refusal(&self.from, "includes its own, by its present name"));
+        }
+        Ok(())
+    }
+
+    /// Rejects the move of a segment whose name leads to its manifest. It lists nothing, because programs rename many
+    /// objects one by one.
+    pub(super) async fn check_manifests(&self) -> Result<(), Error> {
+        let (account, container) = (&self.source.account, &self.source.container);
+        let segment = SegmentName::new(container, &self.from);
+        if !segment.is_numbered() {
+            return Ok(());
+        }
+        let is_source =
+            |it: &Reference| it.is_in(account, container) && it.covers(self.from.as_str());
+        for manifest in Vec::from_iter(segment.manifests()) {
+            let references = self.client.references_by_name((account, &segment.home), manifest);
+            if references.await?.iter().any(is_source) {
+                return Err(in_use(&self.from, &format!("{}/{manifest}", segment.home)));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The error for an object whose move would break `referrer`, a path of the form `container/name`.
+pub(crate) fn in_use(name: &ObjectName, referrer: &str) -> Error {
+    Error::invalid(format!(
+        "{name} stays, because the Swift large object or symlink {referrer} takes its data from \
+         it: leave it out, or first download {referrer} and upload it as an ordinary object"
+    ))
 }
 
 /// The error for a manifest or symlink whose data a transfer cannot take along.

@@ -21,6 +21,8 @@ impl Client {
     ///
     /// Within a container, the rename is atomic from feature level 15 on. Otherwise the source is deleted after the
     /// copy, so a failure can leave both names. In either case, a concurrent change of the source is not lost.
+    ///
+    /// A segment that is named after its Swift large object is not renamed.
     pub fn rename_object(
         &self,
         account: &AccountName,
@@ -28,7 +30,8 @@ impl Client {
         from: &ObjectName,
         to: &ObjectName,
     ) -> RenameObject {
-        RenameObject { transfer: Transfer::new(self, (account, container), from, to) }
+        let transfer = Transfer::new(self, (account, container), from, to);
+        RenameObject { transfer, has_checked_references: false }
     }
 }
 
@@ -36,6 +39,7 @@ impl Client {
 #[must_use = "nothing happens until it is awaited"]
 pub struct RenameObject {
     transfer: Transfer,
+    has_checked_references: bool,
 }
 
 awaitable!(RenameObject => Copied);
@@ -45,7 +49,25 @@ impl RenameObject {
     /// Fails as the rename would if the source is missing, or an object is in the target's way. Changes nothing.
     #[boxed]
     pub async fn check(self) -> Result<(), Error> {
-        self.transfer.check(expiry_of).await
+        let source = self.transfer.check(expiry_of).await?;
+        if self.is_same_name() {
+            return Ok(());
+        }
+        self.transfer.check_own_data(&source.properties, source.entry.size)?;
+        self.check_manifests().await
+    }
+
+    /// Tells that the source has passed the wider check of [`References`](crate::requests::References).
+    #[doc(hidden)]
+    pub fn references_checked(self) -> Self {
+        Self { has_checked_references: true, ..self }
+    }
+
+    async fn check_manifests(&self) -> Result<(), Error> {
+        if self.has_checked_references {
+            return Ok(());
+        }
+        Box::pin(self.transfer.check_manifests()).await
     }
 
     async fn run(mut self) -> Result<Copied, Error> {
@@ -53,7 +75,8 @@ impl RenameObject {
         if self.is_same_name() {
             return self.keep_name(&source.object);
         }
-        // The directory's level, which the call above has fetched, is raised after that of all other partitions.
+        self.check_manifests().await?;
+        // The directory's level, which the first call has fetched, is raised after that of all other partitions.
         let is_atomic = self.transfer.is_within_container()
             && self.transfer.client.known_level() >= level::RENAMES;
         let mut outcome = "it was not moved".to_owned();
@@ -93,6 +116,7 @@ impl RenameObject {
     }
 
     async fn store(&self, source: &LocatedRevision, is_atomic: bool) -> Result<Copied, Error> {
+        self.transfer.check_own_data(&source.object.properties, source.clear_size())?;
         let entry = &source.object.entry;
         let mut options = self.transfer.options.clone();
         options.delete_at = expiry_of(&source.object);
@@ -192,6 +216,7 @@ impl RenameObject {
         if self.is_same_name() {
             return self.keep_name(seen).map(Some);
         }
+        self.check_manifests().await?;
         match self.store(&source, true).await {
             Ok(copied) => Ok(Some(copied)),
             Err(Error::Precondition(_)) => Ok(None),

@@ -1,5 +1,6 @@
 //! Copying, moving and renaming: the form, and its rounds.
 
+mod survey;
 mod targets;
 mod transfer;
 

@@ -15,7 +15,7 @@ use crate::{
 use askama::Template;
 use client::{ErrorKind, ObjectName};
 use serde::{Deserialize, Serialize};
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 use tokio::time::Instant;
 
 /// How long one request starts new batches.
@@ -23,6 +23,9 @@ const ROUND_DURATION: Duration = Duration::from_secs(10);
 
 /// With this many failures, the page shows them and waits for the user. Fewer are passed on to the next round.
 const MAX_PENDING_FAILURES: usize = 100;
+
+/// How many names of both a file and a folder the rounds pass on, and show.
+const MAX_CLASHES: usize = 20;
 
 /// What happened to an object, unless it failed.
 #[derive(Clone, Copy)]
@@ -60,6 +63,9 @@ struct Progress {
     unknown: u64,
     /// The name and the reason of each failure since the page last waited for the user.
     failures: Vec<(String, String)>,
+    /// The first names in the target that become both a file and a folder, and the number of all.
+    #[serde(default)]
+    clashes: (Vec<String>, u64),
 }
 
 #[derive(Template)]
@@ -77,6 +83,8 @@ struct RoundPage<'a> {
     unknown: Option<String>,
     interruption: Option<Markup>,
     failures: Vec<(Markup, Markup)>,
+    /// The number of clashes, and the first names. Only the last page has them.
+    clashes: Option<(String, Vec<Markup>)>,
     next: Option<NextRound<'a>>,
     back: String,
     target: Option<String>,
@@ -126,6 +134,12 @@ impl Round {
         if let Err(error) = outcome {
             progress.failures.push((object.to_string(), reason(&error)));
         }
+    }
+
+    /// Notes the names that the whole change makes both a file and a folder.
+    pub fn note_clashes(&mut self, names: BTreeSet<String>) {
+        let count = names.len() as u64;
+        self.progress.clashes = (names.into_iter().take(MAX_CLASHES).collect(), count);
     }
 
     /// Ends a batch. The failure of a whole batch fails the request only if there is no progress to report.
@@ -178,7 +192,14 @@ impl Round {
         let objects = format_count(self.progress.done, "object");
         let result = format!("{}: {objects}", action.done);
         let so_far = format!("{} so far: {objects}", action.done);
+        let (clashes, clash_count) = &self.progress.clashes;
+        let clashes = (is_finished && *clash_count > 0).then(|| {
+            (format_count(*clash_count, "name"), clashes.iter().map(|it| name(it)).collect())
+        });
         let (heading, done) = match (is_finished, is_automatic) {
+            (true, _) if !self.has_failures() && clashes.is_some() => {
+                ("A file and a folder have one name".to_owned(), Some(result))
+            }
             (true, _) if !self.has_failures() => (result, None),
             (true, _) => {
                 (format!("Not everything was {}", action.done.to_lowercase()), Some(result))
@@ -207,6 +228,7 @@ impl Round {
             unknown: count(self.progress.unknown),
             interruption: self.interruption.as_ref().map(|error| prose(&reason(error))),
             failures: shown_failures.iter().map(failure).collect(),
+            clashes,
             next: (!is_finished).then(|| self.next_round(request, action, is_automatic)),
             back: folder.link("folder", &[]),
             target: target.map(|target| target.link("folder", &[])),

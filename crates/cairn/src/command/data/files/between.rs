@@ -28,6 +28,7 @@ pub struct StoreTransfer<'a> {
 }
 
 impl StoreTransfer<'_> {
+    /// Before a move, check the source with [`client::requests::References`].
     pub async fn object(&self, from: &ObjectUrl, to: &ObjectUrl) -> anyhow::Result<()> {
         match self.apply(from, to).await {
             Ok(()) => Ok(self.change(from, to).show(self.context.output)?),
@@ -112,7 +113,7 @@ impl StoreTransfer<'_> {
         let (source, target) = (from.object()?, to.object()?);
         let copy = bucket.copy_object(&source, &target);
         let copy = copy.to_container(account, &to.bucket).overwrite(self.overwrite());
-        let rename = bucket.rename_object(&source, &target);
+        let rename = bucket.rename_object(&source, &target).references_checked();
         let rename = rename.to_container(account, &to.bucket).overwrite(self.overwrite());
         let failures = match self.operation {
             Operation::Copy if self.dry_run => copy.check().await.map(|()| Vec::new()),

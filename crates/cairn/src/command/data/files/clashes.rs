@@ -6,11 +6,11 @@
 
 use super::{folder, location::ObjectUrl};
 use crate::{
-    command::data::object::{Exclusions, ObjectContext, is_directory_marker, tree::ObjectCursor},
+    command::data::object::{Exclusions, ObjectContext},
     failure::{ErrorReport, Exit},
     output::Output,
 };
-use client::{Error, requests::FileOrFolder};
+use client::Error;
 use futures::TryStreamExt;
 use model::{ErrorKind, ObjectName, Subject};
 use std::collections::BTreeSet;
@@ -50,9 +50,6 @@ impl Clashes {
     ) -> anyhow::Result<Self> {
         use ErrorKind::{Denied, Invalid, NotFound};
         refuse(context, to, None).await?;
-        if !exists(context, to).await? {
-            return Ok(Self(BTreeSet::new()));
-        }
         match search(context, (from, to), exclusions, is_removed).await {
             // The transfer itself reports a missing bucket or an invalid name, in better words.
             Err(error) if matches!(error.kind(), Denied | Invalid | NotFound) => {
@@ -81,49 +78,17 @@ async fn search(
     exclusions: &Exclusions,
     is_removed: &(dyn Fn(&ObjectName) -> bool + Sync),
 ) -> Result<BTreeSet<String>, Error> {
+    let bucket = |url: &ObjectUrl| context.client.container(&context.account, &url.bucket);
+    let (source, target) = (bucket(from), bucket(to));
     let mut clashes = BTreeSet::new();
+    if !target.has_file_or_folder(&to.key).await? {
+        return Ok(clashes);
+    }
     let mut pages = folder::pages(folder::listing(context, from), from, exclusions);
     while let Some(page) = pages.try_next().await? {
-        let names = BTreeSet::from_iter(page.iter().flat_map(|entry| {
-            let name = from.relative(&entry.name);
-            // A marker of Swift has no slash at its end.
-            let slash = if is_directory_marker(entry) { "/" } else { "" };
-            FileOrFolder(&format!("{name}{slash}")).rivals()
-        }));
-        let targets = ObjectCursor::new(&context.client, &context.account, &to.bucket, &to.key);
-        let mut targets = targets.without_properties();
-        for name in names {
-            let rival = to.join(&name);
-            // If the source has both, the target is merely its copy.
-            if remains(&mut targets, &rival, is_removed).await?
-                && !exists(context, &from.join(&name)).await?
-            {
-                clashes.insert(rival.to_string().trim_end_matches('/').to_owned());
-            }
+        for key in target.clashes_within(&to.key, &source, &from.key, &page, is_removed).await? {
+            clashes.insert(ObjectUrl { bucket: to.bucket.clone(), key }.to_string());
         }
     }
     Ok(clashes)
-}
-
-async fn exists(context: &ObjectContext, url: &ObjectUrl) -> Result<bool, Error> {
-    context.client.container(&context.account, &url.bucket).has_file_or_folder(&url.key).await
-}
-
-/// Whether the file or the folder has an object that is not removed. Call it with ascending URLs.
-async fn remains(
-    objects: &mut ObjectCursor,
-    url: &ObjectUrl,
-    is_removed: &(dyn Fn(&ObjectName) -> bool + Sync),
-) -> Result<bool, Error> {
-    if url.object().is_err() {
-        return Ok(false);
-    }
-    let wanted = FileOrFolder(&url.key);
-    while let Some(entry) = objects.seek(&url.key).await?.filter(|it| wanted.covers(it)) {
-        if !is_removed(&entry.name) {
-            return Ok(true);
-        }
-        objects.next().await?;
-    }
-    Ok(false)
 }

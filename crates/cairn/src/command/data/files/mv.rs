@@ -13,7 +13,9 @@ use crate::{
     },
     failure::{Exit, usage},
 };
-use model::ObjectName;
+use client::requests::References;
+use model::{ContainerName, ObjectName};
+use std::collections::BTreeMap;
 
 pub async fn run(context: &ObjectContext, args: &MvArgs) -> anyhow::Result<Exit> {
     let operands = Operands::parse(&args.paths)?;
@@ -36,17 +38,38 @@ pub async fn run(context: &ObjectContext, args: &MvArgs) -> anyhow::Result<Exit>
         return clashes.report(ending, context.output);
     }
     let pairs = operands.pairs()?;
+    let mut references = references_to(context, &operands.sources)?;
     let mut batch = BatchResults::new(context.output, pairs.len());
     for pair in pairs {
         let work = async {
             let (source, target) = pair?;
             let (from, to) = (url_of(source)?, url_of(&target)?);
             clashes::refuse(context, to, Some(from)).await?;
+            if let Some(references) = references.get_mut(&from.bucket) {
+                references.search().await?;
+                references.check_move(&from.object()?)?;
+            }
             transfer.object(from, to).await
         };
         batch.record(work.await)?;
     }
     Ok(batch.exit())
+}
+
+/// Prepares one search in each bucket for all sources, because a manifest may move before its segments.
+fn references_to(
+    context: &ObjectContext,
+    sources: &[Location],
+) -> anyhow::Result<BTreeMap<ContainerName, References>> {
+    let mut all = BTreeMap::new();
+    for source in sources {
+        let url = url_of(source)?;
+        // The move reports an invalid name.
+        let Ok(name) = url.object() else { continue };
+        let bucket = context.client.container(&context.account, &url.bucket);
+        all.entry(url.bucket.clone()).or_insert_with(|| References::new(&bucket)).add_name(&name);
+    }
+    Ok(all)
 }
 
 /// A local file cannot be deleted on the condition that it is unchanged, so only objects are moved.

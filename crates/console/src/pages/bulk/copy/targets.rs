@@ -119,6 +119,17 @@ impl TargetNames {
         Ok(())
     }
 
+    /// The beginning of the names of an entry, before and after.
+    pub fn prefixes(&self, index: usize) -> (&str, &str) {
+        let Mapping { from, to, .. } = &self.mappings[index];
+        (from, to)
+    }
+
+    /// Whether the selection may cover a name in the target's bucket.
+    pub fn is_source(&self, name: &str) -> bool {
+        self.is_same_bucket && self.mappings.iter().any(|mapping| mapping.is_source(name))
+    }
+
     /// The target of an object; `None` if it is there already.
     pub fn of(&self, object: &SelectedObject) -> Result<Option<ObjectName>> {
         let name = object.name.as_str();
@@ -127,7 +138,7 @@ impl TargetNames {
             return Ok(None);
         }
         let target = [&mapping.to, &name[mapping.from.len()..]].concat();
-        if self.is_same_bucket && self.mappings.iter().any(|other| other.is_source(&target)) {
+        if self.is_source(&target) {
             let target = plain_name(&target);
             let text =
                 format!("its target {target} is within the selection: go through another folder");

@@ -10,7 +10,7 @@ use crate::{
     markup::plain_name,
     pages::bulk::round::{Outcome, Round},
     request::UserRequest,
-    selection::{SelectedEntry, SelectedObject, Selection},
+    selection::SelectedObject,
 };
 use client::{Error, ErrorKind, ObjectName, Overwrite, Which, requests::FolderTransfer};
 use futures::future::join_all;
@@ -58,7 +58,9 @@ impl Transfer<'_> {
         // The user's session may have ended since the last batch.
         self.request.user.current(&self.request.gateway).await?;
         if round.selection.is_at_start() {
-            self.check_references(&round.selection).await?;
+            Box::pin(self.check_references(&round.selection)).await?;
+            let clashes = Box::pin(self.find_clashes(&round.selection)).await?;
+            round.note_clashes(clashes);
         }
         let list = round.selection.list(self.request.client());
         let batch = round.selection.next_batch(list, BATCH).await?;
@@ -67,18 +69,6 @@ impl Transfer<'_> {
             match outcome {
                 Err(error) if self.is_single_object => return Err(error),
                 outcome => round.record(&object.name, outcome),
-            }
-        }
-        Ok(())
-    }
-
-    /// Rejects a folder with a Swift large object or symlink that refers into it. Later rounds could not remember which
-    /// names to leave.
-    async fn check_references(&self, selection: &Selection) -> Result<()> {
-        let bucket = self.request.client().container(&self.source.account, &self.source.name);
-        for entry in &selection.entries {
-            if let SelectedEntry::Folder(prefix) = entry {
-                bucket.references_within(prefix).await?.check_all()?;
             }
         }
         Ok(())
@@ -150,7 +140,7 @@ impl Transfer<'_> {
         let (account, source, target) =
             (&self.source.account, &self.source.name, &self.target.name);
         if self.is_move {
-            let rename = client.rename_object(account, source, from, to);
+            let rename = client.rename_object(account, source, from, to).references_checked();
             rename.to_container(account, target).overwrite(overwrite).await?;
         } else {
             let copy = client.copy_object(account, source, from, to).to_container(account, target);

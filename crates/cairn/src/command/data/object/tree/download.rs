@@ -5,7 +5,6 @@ use super::{
     conflicts::NameConflicts,
     downloader::Downloader,
     markers,
-    object_list::ObjectCursor,
     relative_path::RelativePath,
     report::{FileOutcome, FileReport},
     run_planned, surplus,
@@ -14,6 +13,7 @@ use super::{
 use crate::{
     arguments::GetArgs, command::data::object::ObjectContext, failure::usage, output::printable,
 };
+use client::requests::ObjectCursor;
 use gateway::resolve;
 use model::{ObjectEntry, Subject};
 use std::{collections::BTreeSet, sync::Arc};

@@ -9,7 +9,7 @@
 //! | Whatever is left out is named, and fails the command. | `data::report` |
 //! | No two names are merged into one. | `conflicts`, `spelling` |
 //! | One name's failure is that name's alone. | `data::report` |
-//! | A transfer needs no more rights than `aws s3 sync`. | `object_list`, `uploader` |
+//! | A transfer needs no more rights than `aws s3 sync`. | `ObjectCursor`, `uploader` |
 //! | A download is written where it will stay, and keeps the mode and owner of what it replaces. | `UnfinishedFile` |
 //! | A round trip keeps modes, times and links, but sets no setuid bit and writes through no link. | `mode`, `target` |
 
@@ -22,7 +22,6 @@ mod lock;
 pub mod markers;
 pub mod mode;
 pub mod mtime;
-mod object_list;
 mod relative_path;
 mod report;
 pub mod spelling;
@@ -34,7 +33,6 @@ mod uploader;
 mod walk;
 
 pub use download::run as down;
-pub use object_list::ObjectCursor;
 pub use upload::run as up;
 
 use super::{Exclusions, ObjectContext};
@@ -47,7 +45,7 @@ use crate::{
     output::{BatchProgress, Output},
 };
 use anyhow::Context;
-use client::Client;
+use client::{Client, requests::ObjectCursor};
 use futures::future::BoxFuture;
 use model::{AccountName, ContainerName, ObjectEntry};
 use report::{Caveats, FileReport};

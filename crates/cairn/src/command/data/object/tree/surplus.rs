@@ -5,7 +5,6 @@
 
 use super::{
     TransferDirection, Tree, blocking,
-    object_list::ObjectCursor,
     relative_path::RelativePath,
     report::{FileOutcome, FileReport},
     target::TargetDirectory,
@@ -17,7 +16,7 @@ use crate::{
     output::{printable, words},
 };
 use anyhow::Context;
-use client::Error;
+use client::{Error, requests::ObjectCursor};
 use model::ObjectName;
 use std::{collections::BTreeSet, ops::Bound, sync::Arc};
 

@@ -3,7 +3,6 @@
 use super::{
     PlannedFile, Tree, TreeCommand, markers,
     mode::FileMode,
-    object_list::ObjectCursor,
     report::{FileOutcome, FileReport},
     run_planned, surplus,
     uploader::Uploader,
@@ -15,6 +14,7 @@ use crate::{
     failure::usage,
 };
 use anyhow::Context;
+use client::requests::ObjectCursor;
 use model::ObjectName;
 use parking_lot::Mutex;
 use std::{collections::BTreeSet, path::PathBuf, sync::Arc};

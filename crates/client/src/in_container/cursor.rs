@@ -1,6 +1,6 @@
 //! The objects of a container in the order of their names, page by page.
 
-use client::{Client, Error};
+use crate::{Client, Error};
 use model::{AccountName, ContainerName, ErrorKind, ListedName, ObjectEntry, Version};
 use std::collections::VecDeque;
 
@@ -8,6 +8,7 @@ use std::collections::VecDeque;
 const MAX_PAGE_SIZE: u32 = 1000;
 
 /// A cursor over a listing.
+#[doc(hidden)]
 pub struct ObjectCursor {
     client: Client,
     account: AccountName,
@@ -55,10 +56,12 @@ impl ObjectCursor {
         Self { may_be_missing, ..self }
     }
 
+    /// Lists no properties.
     pub fn without_properties(self) -> Self {
         Self { with_properties: false, ..self }
     }
 
+    /// Takes the next object.
     pub async fn next(&mut self) -> Result<Option<ObjectEntry>, Error> {
         while self.page.is_empty() && self.fetch_page().await? {}
         Ok(self.page.pop_front())
