@@ -182,7 +182,7 @@ def test_a_policy_on_the_source_of_a_copy_holds(store, main, bucket):
     assert (outcome.done, list(outcome.failures)) == (1, ["d/top secret"])
 
 
-def test_a_copy_is_encrypted_and_needs_the_right_to_its_key(store, main, bucket, browser):
+def test_a_copy_is_encrypted_and_a_new_name_needs_the_right_to_its_key(store, main, bucket, browser):
     key, vault = unique("key"), main.bucket()
     store.cairn("kms", "create", f"{main.account}:{key}")
     rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms", "KMSMasterKeyID": key}}
@@ -194,8 +194,8 @@ def test_a_copy_is_encrypted_and_needs_the_right_to_its_key(store, main, bucket,
     denied = member(store, main, vault, statement("Allow", "*", "*"),
                     {"Effect": "Deny", "Action": "kms:Decrypt", "Resource": "*"})
     assert run_rounds(denied, "copy", select("pay"), to_name="second").status == 403
-    assert run_rounds(denied, "rename", select("pay"), to_name="wage").status == 303
-    assert origins(main, vault) == {"wage": "pay"}
+    assert run_rounds(denied, "rename", select("pay"), to_name="wage").status == 403
+    assert origins(main, vault) == {"pay": "pay"}
 
 
 def test_a_swift_archive_is_not_bypassed(main, bucket, browser):

@@ -232,7 +232,7 @@ def test_encryption_and_expiry_make_objects_differ(cairn: Shell, bucket: str, op
         assert cairn.rows("cp", "-r", *(f"{url}/{name}" for name in folders))[-1]["unchanged"] == unchanged
 
 
-def test_a_copy_needs_the_right_to_its_kms_key_and_a_rename_does_not(store: Store, main: User, bucket: str) -> None:
+def test_a_copy_and_a_rename_need_the_right_to_the_kms_key(store: Store, main: User, bucket: str) -> None:
     key, other, name = unique("key"), main.bucket(), unique("member")
     store.cairn("kms", "create", f"{main.account}:{key}")
     main.s3.put_object(Bucket=bucket, Key="pay", Body=b"1", ServerSideEncryption="aws:kms", SSEKMSKeyId=key)
@@ -242,7 +242,8 @@ def test_a_copy_needs_the_right_to_its_kms_key_and_a_rename_does_not(store: Stor
     store.cairn("iam", "user", "set", member.name, "--attach", name)
     for verb in "cp", "mv":
         assert "kms:Decrypt" in Shell(member)(verb, f"s3://{bucket}/pay", f"s3://{other}/", code=4)
-    Shell(member)("mv", f"s3://{bucket}/pay", f"s3://{bucket}/wage")
+    assert "kms:Decrypt" in Shell(member)("mv", f"s3://{bucket}/pay", f"s3://{bucket}/wage", code=4)
+    Shell(main)("mv", f"s3://{bucket}/pay", f"s3://{bucket}/wage")
     Shell(main)("cp", f"s3://{bucket}/wage", f"s3://{other}/")
     assert (main.keys(bucket), main.keys(other)) == (["wage"], ["wage"])
 

@@ -131,6 +131,8 @@ impl VersionArchive {
         let name = archived_name(address.object, entry.version.0)?;
         let archived = self.archived_address(address, &name);
         self.check_copy(access, address, archived).await?;
+        let show = client.show_object(account, address.container, address.object);
+        self.check_kms_key(access, &show.version(entry.version).await?).await?;
         let link = client
             .link_object(account, address.container, address.object)
             .version(entry.version)

@@ -87,6 +87,22 @@ impl Gateway {
         Ok(key)
     }
 
+    /// Rejects a new name for the data of a KMS key, unless the sender could copy the data there.
+    pub(crate) async fn authorize_kms_rename(
+        &self,
+        id: KeyId,
+        from: &FullObjectName,
+        to: &ObjectName,
+    ) -> Result<(), Error> {
+        let Some(key) = self.kms_key_of(id).await? else { return Ok(()) };
+        let encrypt = KeyUse::encrypt(&from.account, &from.container, Some(to));
+        for key_use in [KeyUse::decrypt(from), encrypt] {
+            self.authorize_kms(&key.account, &key.name, key_use)?;
+            self.check_enabled(&key, key_use)?;
+        }
+        Ok(())
+    }
+
     /// The wrapping key for the sender's new object.
     pub(super) async fn newest_kms_version(
         &self,

@@ -4,16 +4,11 @@ use super::{Copied, Transfer};
 use crate::{
     Download, Error, Source, Stored,
     api::link::Linked,
-    read::locate::{LocateMode, LocatedRevision, base_request, locate_revision},
-    rpc::{
-        container_handle::ContainerHandle,
-        metadata::{DIRECTORY, call},
-    },
+    read::locate::{LocateMode, LocatedRevision, locate_revision},
+    rpc::container_handle::ContainerHandle,
     write::commit::CommitOptions,
 };
-use cipher::KeyId;
 use model::{Description, ErrorCondition, ErrorKind, Notes, Object, Subject, Which, redirects_of};
-use proto::v1::data_keys_client::DataKeysClient;
 
 /// Why the data is stored again.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -31,11 +26,7 @@ impl Transfer {
         options: CommitOptions,
     ) -> Result<Copied, Error> {
         // An upload could not use the key of an encrypted source.
-        if let Some(sealed) = &source.object.encryption {
-            let is_rename = options.moved_from.is_some();
-            if !is_rename && matches!(KeyId::of(sealed), KeyId::Kms { .. }) {
-                self.check_may_decrypt().await?;
-            }
+        if source.object.encryption.is_some() {
             return self.link(&self.source, source, options).await;
         }
         let reason = match self.key {
@@ -49,13 +40,6 @@ impl Transfer {
             },
         };
         Box::pin(self.rewrite(&source.object, options, reason)).await
-    }
-
-    /// A link needs no key, but a copy needs the right to it, as in S3.
-    async fn check_may_decrypt(&self) -> Result<(), Error> {
-        let request = base_request(&self.source, &self.from, Which::Current);
-        let metadata = &self.source.metadata;
-        call!(metadata, DIRECTORY, Read, DataKeysClient::get_data_key, request).await.map(drop)
     }
 
     /// Stores a new version of the target with its own data, and so with its own key.

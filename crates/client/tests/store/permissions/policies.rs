@@ -311,3 +311,56 @@ async fn calls_beyond_the_limit_are_rejected_and_the_library_retries_them() {
     user.show_account(&account("acme")).await.unwrap();
     cluster.stop().await;
 }
+
+#[tokio::test]
+async fn user_who_may_not_decrypt_gets_locations_without_capabilities() {
+    use v1::locate_parts_request::{Range, Wanted};
+
+    let (cluster, user) = start(Role::Writer).await;
+    let mut key = model::KmsKey::new(account("acme"), "payroll");
+    key.versions.push(cairn_client::types::Sealed(Vec::new()));
+    cluster.client.iam().put_kms_key(&key).await.unwrap();
+    let bucket = stones(&user);
+    bucket.put_object(&object("chunks"), test_data(300_000)).kms_key("payroll").await.unwrap();
+    let upload = UploadFixture::with(&user, "parts", |create| create.kms_key("payroll")).await;
+    let part = upload.put(1, test_data(300_000)).await.unwrap();
+    let version = upload.complete(&[part]).await.unwrap().version;
+
+    let locate = v1::LocateRequest {
+        account: "acme".into(),
+        container: "stones".into(),
+        object: "chunks".into(),
+        cipher_text: true,
+        small: true,
+        place_only: true,
+        ..Default::default()
+    };
+    let locate_parts = v1::LocatePartsRequest {
+        upload: Some(v1::UploadRef {
+            account: "acme".into(),
+            container: "stones".into(),
+            object: "parts".into(),
+            id: upload.upload.id.0.into(),
+        }),
+        wanted: Some(Wanted::Positions(Range { start: 0, end: 1 })),
+        tables: true,
+    };
+    for is_removed in [false, true] {
+        if is_removed {
+            bucket.remove_object(&object("parts")).version(version).await.unwrap();
+        }
+        for (denied_key, has_access) in [("another", true), ("payroll", false)] {
+            let resource = format!("arn:aws:kms:*:*:key/{denied_key}");
+            let deny = json!({"Effect": "Deny", "Action": "kms:Decrypt", "Resource": resource});
+            set_policy(&cluster, &[deny]).await;
+            let channel = raw_channel(&cluster).await;
+            let whole = MetadataClient::new(channel.clone()).locate(locate.clone()).await;
+            let parts = UploadsClient::new(channel).locate_parts(locate_parts.clone()).await;
+            let (whole, parts) = (whole.unwrap().into_inner(), parts.unwrap().into_inner());
+            assert!(!whole.volumes.is_empty() && !parts.volumes.is_empty());
+            assert_eq!(!whole.capabilities.is_empty(), has_access);
+            assert_eq!(!parts.capabilities.is_empty(), has_access);
+        }
+    }
+    cluster.stop().await;
+}

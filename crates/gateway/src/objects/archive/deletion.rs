@@ -163,6 +163,7 @@ async fn restore_previous(
         let Some(previous) = access.reader.head_if_exists(archived_address).await? else {
             continue;
         };
+        archive.check_kms_key(access, &previous).await?;
         let link = client
             .link_object(account, &archive.container, &entry.name)
             .version(previous.entry.version)

@@ -5,8 +5,11 @@
 
 use super::VersionArchive;
 use crate::objects::{address::VersionAddress, cluster_access::ClusterAccess, error::Error};
-use model::{Action, IdentityKind, IdentityName, Protocol};
-use s3::access::{AccessRequest, ConditionContext, S3Caller, find_deny};
+use client::KeyId;
+use model::{Action, IdentityKind, IdentityName, Object, Protocol};
+use s3::access::{
+    AccessRequest, ConditionContext, S3Caller, ServiceRequest, explain_service, find_deny,
+};
 
 impl VersionArchive {
     /// Rejects the request if a policy denies the action.
@@ -47,6 +50,36 @@ impl VersionArchive {
         self.check_not_denied(access, Action::PutObject, to).await?;
         if self.setter.is_none() {
             Box::pin(check_copy_for_all_users(access, from, to)).await?;
+        }
+        Ok(())
+    }
+
+    /// Rejects the copy of a version if a policy denies its KMS key to the user who set the archive. The sender does
+    /// not choose where the copy goes, and so needs no right to the key for a deletion or an overwrite.
+    pub(super) async fn check_kms_key(
+        &self,
+        access: &ClusterAccess,
+        version: &Object,
+    ) -> Result<(), Error> {
+        let (Some(sealed), Some(user)) = (&version.encryption, &self.setter) else { return Ok(()) };
+        let gateway = &access.gateway;
+        let Some(key) = gateway.kms_key_of(KeyId::of(sealed)).await? else { return Ok(()) };
+        let Some(setter) = caller(access, &IdentityName::of_user(user)).await? else {
+            return Ok(());
+        };
+        let sender = gateway.condition_context();
+        let context = ConditionContext { caller: &setter, protocol: Protocol::Swift, ..sender };
+        let (account, resource) = (Some(&key.account), &format!("key/{}", key.name));
+        for action in [Action::KmsDecrypt, Action::KmsGenerateDataKey] {
+            let request = ServiceRequest { context, action, account, resource, granted: true };
+            if !explain_service(&request).is_allowed() {
+                return Err(Error::ArchiveDenied(format!(
+                    "the bucket keeps old versions in a Swift archive, and a policy denies \
+                     {action} with KMS key {} to the user who set the archive: set the archive \
+                     again as another user, remove it, or change the policy",
+                    key.name
+                )));
+            }
         }
         Ok(())
     }

@@ -9,6 +9,7 @@
 
 mod access_key;
 mod bucket;
+mod encryption_keys;
 mod foreign;
 mod key_reads;
 mod key_writes;
@@ -152,7 +153,7 @@ impl<'a> UserCall<'a> {
         decider.check_key_write()?;
         decider.check_redirects(self.request)?;
         self.check_public_access_block(&bucket)?;
-        self.check_encryption_keys(&user, account)?;
+        self.check_encryption_keys(&user, account).await?;
 
         let sees_grants = self.shows_properties()
             && decider.check(&Need::new(Action::GetBucketAcl, Scope::Bucket)).is_ok();
@@ -209,47 +210,6 @@ impl<'a> UserCall<'a> {
             return Err(denial(Action::PutBucketAcl, reason));
         }
         Ok(())
-    }
-
-    /// Checks the key of the data that the call stores, and the keys with which the call has gateways decrypt.
-    fn check_encryption_keys(
-        &self,
-        user: &AuthorizedUser,
-        account: &AccountName,
-    ) -> Result<(), RequestError> {
-        if let Some(encryption) = &self.needs.data.encryption {
-            if let Some(own_account) = self.claims.user.account() {
-                encryption::check_owner(encryption, own_account)?;
-            }
-            encryption::check_readable(encryption, account)?;
-        }
-        if self.needs.decrypts {
-            self.check_all_kms_keys(user, account)?;
-        }
-        Ok(())
-    }
-
-    /// Rejects a user whom a policy denies decrypting with one of the account's KMS keys.
-    fn check_all_kms_keys(
-        &self,
-        user: &AuthorizedUser,
-        account: &AccountName,
-    ) -> Result<(), RequestError> {
-        let check = |key: &str| {
-            user.check_not_denied(Action::KmsDecrypt, Some(account), &format!("key/{key}"))
-        };
-        let view = self.node.directory().local_view();
-        let mut after = None;
-        loop {
-            let (mut keys, has_more) =
-                state::read::list_kms_keys(&*view, Some(account), after.as_ref())?;
-            keys.iter().try_for_each(|key| check(&key.name))?;
-            if !has_more {
-                // This name stands for the keys that are created later.
-                return Ok(check("*")?);
-            }
-            after = keys.pop();
-        }
     }
 
     /// Whether the response has properties, which may include Swift's grants. The decision then also says whether the

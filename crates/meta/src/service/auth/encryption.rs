@@ -4,8 +4,8 @@ use cipher::KeyId;
 use http::{HeaderMap, HeaderValue};
 use kvstore::Read;
 use model::{
-    AccountName, AccountNumber, Encryption, Error, ErrorKind, KeyHolder, KmsKeyRef, Subject,
-    error_condition,
+    AccountName, AccountNumber, Encryption, Error, ErrorKind, KeyHolder, KmsKey, KmsKeyRef,
+    Subject, error_condition,
 };
 use s3::{
     object::encryption::{ALGORITHM, KMS_ALGORITHM, KMS_KEY_HEADER, SSE_S3_HEADER},
@@ -62,6 +62,17 @@ pub(super) fn check_readable(encryption: &Encryption, account: &AccountName) -> 
         }
         _ => Ok(()),
     }
+}
+
+/// The KMS key with the numbers of a [`KeyId`].
+pub(super) fn numbered_key(
+    directory: &dyn Read,
+    account: u64,
+    number: u32,
+) -> Result<Option<KmsKey>, Failure> {
+    let Some(account) = AccountNumber::new(account) else { return Ok(None) };
+    let Some(account) = read::account_of(directory, account)? else { return Ok(None) };
+    read::find_kms_key(directory, &account, &KmsKeyRef::Number(number))
 }
 
 /// Adds the headers with which an S3 request would ask for this encryption.

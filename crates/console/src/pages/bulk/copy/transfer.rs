@@ -14,7 +14,7 @@ use crate::{
 };
 use client::{Error, ErrorKind, ObjectName, Overwrite, Which, requests::FolderTransfer};
 use futures::future::join_all;
-use gateway::objects::{address::FullObjectName, kms::KeyUse};
+use gateway::objects::address::FullObjectName;
 use model::Action;
 
 /// The number of objects in progress.
@@ -77,7 +77,7 @@ impl Transfer<'_> {
     async fn object(&self, object: &SelectedObject) -> Result<Outcome> {
         let from = &object.name;
         let Some(to) = self.names.of(object)? else { return Ok(Outcome::Skipped) };
-        self.authorize(from, &to).await?;
+        self.authorize(from, &to)?;
         self.request.wait_for_rate_limit(&self.target.account, Some(&self.target.name)).await?;
         match self.send(from, &to).await {
             Ok(()) => Ok(Outcome::Done),
@@ -94,7 +94,7 @@ impl Transfer<'_> {
         }
     }
 
-    async fn authorize(&self, from: &ObjectName, to: &ObjectName) -> Result<()> {
+    fn authorize(&self, from: &ObjectName, to: &ObjectName) -> Result<()> {
         if self.is_move {
             // A move to another bucket would otherwise leave a copy behind before it is refused.
             self.source.require(Action::DeleteObject, Scope::Object(from, Which::Current))?;
@@ -104,29 +104,7 @@ impl Transfer<'_> {
             container: self.source.name.clone(),
             object: from.clone(),
         };
-        self.target.check_copy(&source, to, self.if_exists == IfExists::Replace)?;
-        // As in S3, a rename within a bucket needs no key.
-        if self.is_move && self.source.name == self.target.name {
-            return Ok(());
-        }
-        self.authorize_key(&source, to).await
-    }
-
-    /// Rejects the copy of an encrypted object unless the user may decrypt and encrypt with its key.
-    async fn authorize_key(&self, source: &FullObjectName, to: &ObjectName) -> Result<()> {
-        let FullObjectName { account, container, object } = source;
-        let sealed = match self.request.client().show_object(account, container, object).await {
-            Ok(object) => object.encryption,
-            Err(Error::NoSuchObject(_)) => None,
-            Err(error) => return Err(error.into()),
-        };
-        if let Some(sealed) = sealed {
-            let encrypt = KeyUse::encrypt(account, &self.target.name, Some(to));
-            for key_use in [KeyUse::decrypt(source), encrypt] {
-                self.request.gateway.open_data_key(&sealed, key_use).await?;
-            }
-        }
-        Ok(())
+        self.target.check_copy(&source, to, self.if_exists == IfExists::Replace)
     }
 
     async fn send(&self, from: &ObjectName, to: &ObjectName) -> std::result::Result<(), Error> {

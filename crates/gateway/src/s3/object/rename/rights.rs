@@ -2,7 +2,7 @@
 
 use crate::{
     http::headers,
-    objects::cluster_access::ClusterAccess,
+    objects::{address::FullObjectName, cluster_access::ClusterAccess},
     s3::{
         bucket_lookup::S3Bucket,
         call::S3Call,
@@ -10,7 +10,7 @@ use crate::{
         object::{class, data_keys},
     },
 };
-use client::{Header, Object, ObjectName};
+use client::{Header, KeyId, Object, ObjectName};
 use http::{
     HeaderMap,
     header::{IF_MATCH, IF_NONE_MATCH},
@@ -35,7 +35,16 @@ pub async fn authorize(
     call.headers.extend(copy_headers);
     let access = authorize_target(call, bucket, &source);
     call.headers = request_headers;
-    Ok((access?, source))
+    let access = access?;
+    if let Some(sealed) = &source.encryption {
+        let from = FullObjectName {
+            account: bucket.account().clone(),
+            container: bucket.name().clone(),
+            object: from.clone(),
+        };
+        call.gateway.authorize_kms_rename(KeyId::of(sealed), &from, call.key()?).await?;
+    }
+    Ok((access, source))
 }
 
 async fn authorize_source(call: &S3Call, bucket: &S3Bucket, from: &ObjectName) -> Result<Object> {

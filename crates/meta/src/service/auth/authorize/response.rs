@@ -87,9 +87,15 @@ impl UserCall<'_> {
         response: &mut (dyn Any + Send),
     ) -> Result<(), RequestError> {
         // A call without a resource concerns no account or bucket. It may have listed identities.
-        let Some(CallResource { account, bucket: name }) = resource else {
+        let Some(resource @ CallResource { account, bucket: name }) = resource else {
             return Ok(service_needs::check_response(user, &*response)?);
         };
+        if let Some(located) = response.downcast_mut::<v1::LocateResponse>() {
+            self.withhold_ciphertext(user, located).await?;
+        }
+        if let Some(located) = response.downcast_mut::<v1::LocatePartsResponse>() {
+            return self.withhold_ciphertext_of_parts(user, resource, located).await;
+        }
         if let Some(container) = response.downcast_mut::<v1::Container>() {
             let bucket = self.local_bucket(account, name.clone(), Replica::Any, MAX_AGE).await?;
             return Ok(check_container(&self.decider(user, account, &bucket), container)?);

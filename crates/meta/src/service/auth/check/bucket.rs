@@ -11,13 +11,16 @@ use super::{
     api_rules::{self, cluster_right},
     denied_because, response,
 };
-use crate::{consensus::partition::RequestError, node::foreign::PartitionRead, service::Services};
+use crate::{
+    consensus::partition::RequestError,
+    node::foreign::PartitionRead,
+    service::{Services, auth::encryption::numbered_key},
+};
 use cipher::KeyId;
 use kvstore::Read;
 use model::{
-    AccountName, AccountNumber, Action, Container, ContainerId, ContainerName, DocumentKind, Error,
-    ErrorKind, KmsKey, KmsKeyRef, Lookup, Object, ObjectName, Properties, Protocol, Right,
-    SYSTEM_ACCOUNT, Which,
+    AccountName, Action, Container, ContainerId, ContainerName, DocumentKind, Error, ErrorKind,
+    KmsKeyRef, Lookup, Object, ObjectName, Properties, Protocol, Right, SYSTEM_ACCOUNT, Which,
     action::{NativeRule, Resource, Service},
 };
 use proto::v1::CheckAccessResponse;
@@ -335,14 +338,4 @@ fn kms_obstacle(
     } else {
         None
     })
-}
-
-fn numbered_key(
-    directory: &dyn Read,
-    account: u64,
-    number: u32,
-) -> Result<Option<KmsKey>, Failure> {
-    let Some(account) = AccountNumber::new(account) else { return Ok(None) };
-    let Some(account) = read::account_of(directory, account)? else { return Ok(None) };
-    read::find_kms_key(directory, &account, &KmsKeyRef::Number(number))
 }
