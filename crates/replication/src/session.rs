@@ -4,7 +4,7 @@ use crate::{
     change::{Change, Data, Encoding, OpenUpload, PartInfo},
     entry::{Cipher, Entry, Page},
     error::{Error, ErrorKind, Result},
-    wire::{self, BATCH_BYTES, Call, MAX_BATCH, Open, Reply, Request},
+    wire::{self, BATCH_BYTES, Call, Fingerprint, Kept, MAX_BATCH, Open, Reply, Request},
 };
 use boxed::boxed;
 use bytes::Bytes;
@@ -132,6 +132,30 @@ impl Session {
         Ok(())
     }
 
+    /// Has the replica keep the current versions of names aside. Returns the result of each. Release 0.5 keeps nothing.
+    #[boxed]
+    pub async fn keep(&self, names: Vec<ObjectName>) -> Result<Vec<Result<()>>> {
+        let count = names.len();
+        let results = match self.call("keep", Call::Keep(names)).await {
+            Ok(Reply::Synced(results)) if results.len() == count => results,
+            Ok(_) => return Err(unexpected()),
+            Err(error) if error.kind == ErrorKind::Rejected => vec![Ok(()); count],
+            Err(error) => return Err(error),
+        };
+        Ok(results.into_iter().map(|result| result.map_err(printable)).collect())
+    }
+
+    /// Deletes kept objects that match none of the `unsent` ones. Without a list, it only asks whether there are any.
+    #[boxed]
+    pub async fn release(&self, unsent: Option<Vec<Fingerprint>>) -> Result<Kept> {
+        match self.call("release", Call::Release { unsent }).await {
+            Ok(Reply::Kept(kept)) => Ok(kept),
+            Ok(_) => Err(unexpected()),
+            Err(error) if error.kind == ErrorKind::Rejected => Ok(Kept::Nothing),
+            Err(error) => Err(error),
+        }
+    }
+
     /// The replica's identity.
     pub fn replica(&self) -> Peer {
         self.replica
@@ -228,9 +252,8 @@ impl Session {
                 _ => return Err(unexpected()),
             };
             for ((index, stops), reply) in slots.into_iter().zip(replies) {
-                let Err(Error { kind, message }) = reply else { continue };
-                let error = Error::new(kind, message.replace(char::is_control, " "));
-                if kind.ends_session() {
+                let Err(error) = reply.map_err(printable) else { continue };
+                if error.kind.ends_session() {
                     return Err(error);
                 }
                 stopped.extend(stops.map(|name| (name, error.clone())));
@@ -388,6 +411,10 @@ pub(crate) async fn send(api: &ApiClient, request: ApiRequest) -> Result<Reply> 
     let frame = api.send(request).await?.collect(wire::MAX_FRAME_BYTES).await?;
     let (prefix, rest) = frame.split_at_checked(wire::PREFIX_BYTES).ok_or_else(unexpected)?;
     wire::rest_length(prefix).and_then(|_| wire::decode_rest(rest)).map_err(|_| unexpected())
+}
+
+fn printable(Error { kind, message }: Error) -> Error {
+    Error::new(kind, message.replace(char::is_control, " "))
 }
 
 fn done(reply: Reply) -> Result<()> {

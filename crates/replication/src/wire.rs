@@ -58,6 +58,33 @@ impl DataRange {
     }
 }
 
+/// What an object has in common with its copies, also with those that have other parts or another key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fingerprint {
+    /// The size of the plaintext, in bytes.
+    pub size: u64,
+    /// The MD5 of the plaintext, if known.
+    pub md5: Option<[u8; 16]>,
+}
+
+impl Fingerprint {
+    /// Whether the two objects may have the same data.
+    pub fn may_equal(self, other: Self) -> bool {
+        self.size == other.size && self.md5.zip(other.md5).is_none_or(|(own, other)| own == other)
+    }
+}
+
+/// The objects that a bucket's replica keeps aside.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Kept {
+    /// There are none.
+    Nothing,
+    /// Some remain.
+    Objects,
+    /// The call has reached its limit, and another one would delete more.
+    Surplus,
+}
+
 /// The source, as it presents itself to a replica.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Open {
@@ -152,6 +179,12 @@ pub enum Call {
     LostHistory(Vec<std::ops::Range<u64>>),
     /// The timelines of up to [`MAX_BATCH`] versions. Release 0.5 rejects this call and all later ones.
     Timelines(Vec<(VersionPosition, Timeline)>),
+    /// Keeps the current versions of these names aside. [`Reply::Synced`] has the result of each.
+    Keep(Vec<ObjectName>),
+    /// Deletes the kept objects that match none of the source's `unsent` ones. Without a list, it deletes nothing.
+    Release {
+        unsent: Option<Vec<Fingerprint>>,
+    },
 }
 
 /// The start of the warning of a replica that keeps its own storage policy.
@@ -178,6 +211,7 @@ pub enum Reply {
     Replaced(bool),
     Configured(Vec<String>),
     LostPage(Vec<VersionPosition>, Option<LostCursor>),
+    Kept(Kept),
 }
 
 /// Limits a batch while it is decoded, because a change can be a hundred times larger in memory than on the wire.

@@ -16,7 +16,7 @@ mod replica;
 mod source_settings;
 mod stored_data;
 
-pub use replica::unsent;
+pub use replica::{kept, unsent};
 
 use bucket::ReplicationJobs;
 use futures::future::{BoxFuture, join};

@@ -5,6 +5,7 @@ pub mod account;
 mod body;
 mod error;
 mod heal;
+mod kept;
 mod list;
 pub mod serve;
 mod session;

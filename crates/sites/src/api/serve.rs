@@ -101,11 +101,17 @@ async fn run(
         | Call::Put(..)
         | Call::Configure { .. }
         | Call::LostHistory(_)
+        | Call::Keep(_)
+        | Call::Release { unsent: Some(_) }
         | Call::Timelines(_) => event(Action::ReplicateObject, None),
         Call::Upload { entry, .. } => event(Action::ReplicateObject, Some(&entry.name)),
         Call::PutPart { name, .. } => event(Action::ReplicateObject, Some(name)),
         // These are frequent, and change no object.
-        Call::AbortUploads | Call::Progress { .. } | Call::Leader | Call::Advance { .. } => {
+        Call::AbortUploads
+        | Call::Progress { .. }
+        | Call::Leader
+        | Call::Advance { .. }
+        | Call::Release { unsent: None } => {
             Event { kind: Kind::Read, ..event(Action::ReplicateObject, None) }
         }
     };
@@ -127,6 +133,8 @@ async fn run(
         Call::Configure { settings, is_behind } => session.configure(settings, is_behind).boxed(),
         Call::LostHistory(periods) => session.add_lost_history(periods).boxed(),
         Call::Timelines(timelines) => session.set_timelines(timelines).boxed(),
+        Call::Keep(names) => session.keep(&status, names).boxed(),
+        Call::Release { unsent } => session.release(&status, unsent).boxed(),
         Call::Lost(cursor) => session.lost(cursor).boxed(),
         Call::Check(ranges) => session.check(ranges).boxed(),
         Call::Read(range) => session.read_data(range).boxed(),

@@ -246,6 +246,14 @@ pub trait Target: Send + Sync {
         async { Ok(()) }.boxed()
     }
 
+    /// Deletes the objects that the target has kept aside and needs no longer. Returns whether more can be deleted at once.
+    fn release_kept<'a>(
+        &'a self,
+        _status: &'a ReplicationStatus,
+    ) -> BoxFuture<'a, Result<bool, JobError>> {
+        async { Ok(false) }.boxed()
+    }
+
     /// Records and reports a new [checkpoint](model::Checkpoints). Must succeed before sent names are settled.
     fn checkpoint(&self) -> BoxFuture<'_, Result<(), JobError>> {
         async { Ok(()) }.boxed()

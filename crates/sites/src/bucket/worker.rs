@@ -49,7 +49,8 @@ pub async fn run(
         let must_yield = others_wait && now >= yield_at && !queue.is_sending_since(yield_at);
         let has_more = !must_yield
             && advance(source, &*target, &mut queue, &status, &mut comparison_failure).await?;
-        let has_work = has_more || !queue.is_idle();
+        let is_releasing = !must_yield && target.release_kept(&status).await?;
+        let has_work = has_more || is_releasing || !queue.is_idle();
         if !has_work && let Some(failure) = comparison_failure {
             return Err(JobError::Retry(failure));
         }

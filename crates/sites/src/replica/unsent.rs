@@ -3,14 +3,14 @@
 //! They are linked into a versioned bucket of the system account, which only operators reach, and which is never
 //! mirrored. So they take no more space, and become current only if an operator copies them back.
 
+use super::store;
 use client::{
-    AccountName, Client, ContainerName, Error, ErrorKind, ObjectName, UserName, Versioning,
+    AccountName, Client, ContainerName, Error, ErrorKind, ObjectName, UserName,
     admin::SYSTEM_ACCOUNT,
-    types::{ContainerId, ContentId},
 };
 use futures::TryStreamExt;
 use model::{
-    AccountNumber, ChangesQuery, ContainerLock, Lock, LockMode, ObjectEntry, PauseReason, Subject,
+    AccountNumber, ChangesQuery, ObjectEntry, PauseReason, Subject,
     sites::{BucketChange, Contents},
 };
 
@@ -59,11 +59,8 @@ pub async fn saved_buckets(
     client: &Client,
     account: &AccountName,
 ) -> Result<Vec<ContainerName>, Error> {
-    let listing = client.list_containers(&SYSTEM_ACCOUNT.parse()?).prefix(store_prefix(account));
-    match listing.entries().map_ok(|entry| entry.name).try_collect().await {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
-        names => names,
-    }
+    let stores = store::list(client, store_prefix(account)).await?;
+    Ok(stores.into_iter().map(|entry| entry.name).collect())
 }
 
 /// Whether one of those buckets records an unsent deletion.
@@ -80,12 +77,6 @@ fn store_prefix(account: &AccountName) -> String {
     format!("unsent-{}-", AccountNumber::of(account))
 }
 
-async fn create_versioned(client: &Client, store: &ContainerName) -> Result<(), Error> {
-    let system: AccountName = SYSTEM_ACCOUNT.parse()?;
-    client.create_account(&system).await?;
-    client.create_container(&system, store).versioning(Versioning::Unlimited).await.map(drop)
-}
-
 /// Saves the text of an identity or of a bucket's setting.
 pub(crate) async fn save_text(
     client: &Client,
@@ -94,7 +85,7 @@ pub(crate) async fn save_text(
     text: String,
 ) -> Result<(), Error> {
     let store = format!("{}{SETTINGS_STORE}", store_prefix(account)).parse()?;
-    create_versioned(client, &store).await?;
+    store::create(client, &store).await?;
     let (system, name) = (SYSTEM_ACCOUNT.parse()?, name.parse()?);
     client.put_object(&system, &store, &name, bytes::Bytes::from(text)).await.map(drop)
 }
@@ -165,12 +156,8 @@ impl FormerSource<'_> {
     }
 
     async fn create_store(&self) -> Result<ContainerName, Error> {
-        let prefix = store_prefix(self.account);
-        let store = match format!("{prefix}{}", self.name).parse::<ContainerName>() {
-            Ok(store) => store,
-            Err(_) => format!("{prefix}{}", ContainerId::of(self.account, self.name)).parse()?,
-        };
-        create_versioned(self.client, &store).await?;
+        let store = store::name(&store_prefix(self.account), (self.account, self.name))?;
+        store::create(self.client, &store).await?;
         Ok(store)
     }
 
@@ -214,7 +201,7 @@ impl FormerSource<'_> {
         name: Option<&ObjectName>,
         unsaved: &mut Unsaved,
     ) -> Result<bool, Error> {
-        let system: AccountName = SYSTEM_ACCOUNT.parse()?;
+        let bucket = (self.account, self.name);
         let mut has_current = false;
         for is_current in [false, true] {
             let listing = self.client.list_objects(self.account, self.name).versions(true);
@@ -224,7 +211,7 @@ impl FormerSource<'_> {
                     break;
                 }
                 if entry.latest == is_current && !entry.marker && !entry.drained {
-                    if let Err(error) = self.link(&system, store, &entry).await {
+                    if let Err(error) = store::link(self.client, bucket, &entry, store).await {
                         let ObjectEntry { name, version, .. } = &entry;
                         let cause = format!("version {version} of {}/{name}: {error}", self.name);
                         unsaved.count += 1;
@@ -235,50 +222,5 @@ impl FormerSource<'_> {
             }
         }
         Ok(has_current)
-    }
-
-    async fn link(
-        &self,
-        system: &AccountName,
-        store: &ContainerName,
-        entry: &ObjectEntry,
-    ) -> Result<(), Error> {
-        // With an id that depends on the data, a repeated call finds what an earlier one has saved.
-        let ObjectEntry { name, content, version, modified, latest, .. } = entry;
-        let hash =
-            blake3::hash(format!("{name}/{content}/{version}/{modified}/{latest}").as_bytes());
-        let content = ContentId(std::array::from_fn(|index| hash.as_bytes()[index]));
-        match self.client.resolve_content(system, store, &content).await {
-            Err(error) if error.kind() == ErrorKind::NotFound => {}
-            found => return found.map(drop),
-        }
-        // A version under a compliance lock also stays in its bucket, and such a lock could never be taken from the store.
-        let retention =
-            entry.lock.retention.filter(|retention| retention.mode == LockMode::Governance);
-        let lock = Lock { retention, ..entry.lock };
-        if !lock.is_empty() {
-            self.client.lock_container(system, store, ContainerLock { default: None }).await?;
-        }
-        let link = |lock| {
-            let link = self.client.link_object(self.account, self.name, name).version(*version);
-            link.to(system, store, name)
-                .content(content)
-                .delete_at(None)
-                .lock(lock)
-                .may_lock_manifest()
-        };
-        let linked = match link(lock).await {
-            // The retention has ended.
-            Err(error) if error.kind() == ErrorKind::Invalid && retention.is_some() => {
-                link(Lock { retention: None, ..lock }).await
-            }
-            linked => linked,
-        };
-        match linked {
-            Ok(_) => Ok(()),
-            // It has expired meanwhile.
-            Err(Error::NoSuchObject(_)) => Ok(()),
-            Err(error) => Err(error),
-        }
     }
 }

@@ -89,6 +89,7 @@ async fn show(account: &Account<'_>, outcome: Outcome, output: Output) -> Result
         outcome.steps,
     );
     view.local_changes = account.local_changes(&outcome.mirror).await.map_err(order_error)?;
+    view.kept = sites::kept::buckets(client, name).await?;
     view.saved = sites::unsent::saved_buckets(client, name).await?;
     for store in &view.saved {
         if client.show_container(&SYSTEM_ACCOUNT.parse()?, store).await?.lock.is_some() {

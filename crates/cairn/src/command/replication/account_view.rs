@@ -31,6 +31,8 @@ pub struct AccountView {
     pub saved_with_locks: Vec<ContainerName>,
     /// Those of them with a delete marker for an object that the other site had not deleted.
     pub saved_with_deletions: Vec<ContainerName>,
+    /// The buckets of the system account with objects that the mirror has removed before their new names arrived.
+    pub kept: Vec<ContainerName>,
     /// At a replica or a fenced site: what holds only there.
     pub local_changes: Vec<String>,
     /// What the command has done, or with --plan would do.
@@ -55,6 +57,7 @@ impl AccountView {
             saved: Vec::new(),
             saved_with_locks: Vec::new(),
             saved_with_deletions: Vec::new(),
+            kept: Vec::new(),
             local_changes: Vec::new(),
             steps,
             buckets: sources.chain(buckets.replicas.iter().map(StatusView::of_replica)).collect(),
@@ -104,6 +107,13 @@ impl AccountView {
                 let text = "  only these copies keep an unsent legal hold or retention: set it again at the source";
                 lines.push(text.to_owned());
             }
+        }
+        for store in &self.kept {
+            let bucket = model::text::shell_word(store.as_str());
+            lines.push(format!(
+                "objects that may have moved to names that have not arrived are kept: \
+                 `cairn object list {bucket} -a {SYSTEM_ACCOUNT} --versions`"
+            ));
         }
         let mut text: String = lines.iter().map(|line| printable(line) + "\n").collect();
         if self.steps.is_empty() && !self.buckets.is_empty() {

@@ -3,9 +3,11 @@
 mod compare;
 mod error;
 mod heal;
+mod moves;
 mod plan;
 pub mod settings;
 mod transfer;
+mod unsent_data;
 
 use super::target::{JobError, Losses, PageResult, SendOutcome, Source, Target};
 use futures::{FutureExt, TryFutureExt, future::BoxFuture, stream::BoxStream};
@@ -13,6 +15,7 @@ use model::{
     Change, DetailsPage, FailureReason, Peer, ReplicationMode, ReplicationStatus, ReplicationStep,
     VersionPosition, Versioning,
 };
+use moves::Moves;
 use parking_lot::Mutex;
 use provider::api::ApiClient;
 use replication::{ErrorKind, Open, Session};
@@ -28,6 +31,7 @@ pub struct Mirror {
     held_until: Mutex<Option<u64>>,
     /// The periods without a history that the replica knows of.
     lost_history: Mutex<Vec<Range<u64>>>,
+    moves: Moves,
 }
 
 impl Mirror {
@@ -51,7 +55,8 @@ impl Mirror {
         source.record_leased(ReplicationStep::Opened { peer, checkpoints }).await?;
         let held_until = Mutex::new(settings::send(&source, &session, false).await?);
         settings::unfence_if_followed(&source, &session).await?;
-        Ok(Self { source, session, held_until, lost_history: Mutex::default() })
+        let (lost_history, moves) = (Mutex::default(), Moves::default());
+        Ok(Self { source, session, held_until, lost_history, moves })
     }
 
     /// The replica has never seen a version that was deleted before its transfer, and would rewind to an older one.
@@ -69,7 +74,7 @@ impl Mirror {
     }
 
     fn writer(&self) -> ReplicaWriter<'_> {
-        ReplicaWriter { source: &self.source, session: &self.session }
+        ReplicaWriter { source: &self.source, session: &self.session, moves: &self.moves }
     }
 
     /// The replica's identity.
@@ -148,6 +153,13 @@ impl Target for Mirror {
             Ok(())
         }
         .boxed()
+    }
+
+    fn release_kept<'a>(
+        &'a self,
+        status: &'a ReplicationStatus,
+    ) -> BoxFuture<'a, Result<bool, JobError>> {
+        self.writer().release_kept(status).boxed()
     }
 
     fn checkpoint(&self) -> BoxFuture<'_, Result<(), JobError>> {

@@ -68,13 +68,14 @@ async fn send_together(
     let wanted = names[..covered].iter().map(|name| (name.clone(), None)).collect();
     let stored = writer.session.versions(wanted, limit).await?;
     let (mut steps, mut batched, mut rest) = (Vec::new(), Vec::new(), &page.versions[..]);
-    let mut timelines = Vec::new();
+    let (mut timelines, mut removed) = (Vec::new(), Vec::new());
     for (Change { name, lowest, .. }, stored) in changes.iter().zip(stored) {
         let versions;
         (versions, rest) =
             rest.split_at(rest.partition_point(|details| details.entry.name == *name));
         let mut planner = Planner::new(writer.source.replica_locks());
         let truncated = versions.len() > limit as usize;
+        let current = current_with_data(&stored);
         let planned = plan(writer.source, &mut planner, versions, truncated, stored);
         let is_small = planner.is_done_down_to(*lowest) && !planned.iter().any(Step::is_large);
         // A name that waits for another gets its outcome alone.
@@ -82,14 +83,24 @@ async fn send_together(
         batched.push(is_batched.then_some(name));
         if is_batched {
             timelines.extend(timelines_to_send(versions, &planned));
+            removed.extend(current.filter(|current| is_removed(current, &planned)));
             steps.extend(planned);
         }
     }
     let mut failures = Failures::default();
+    Box::pin(writer.keep_moved(removed, &mut failures)).await?;
     writer.apply(steps, &mut failures).await?;
     timelines.retain(|(at, _)| !failures.has_stopped(&at.name));
     writer.session.timelines(timelines).await?;
     Ok(batched.into_iter().map(|name| Some(failures.result_of(name?))).collect())
+}
+
+fn current_with_data(stored: &Page) -> Option<Entry> {
+    stored.entries.iter().find(|entry| entry.current.is_some() && entry.has_data()).cloned()
+}
+
+fn is_removed(entry: &Entry, steps: &[Step]) -> bool {
+    steps.iter().any(|step| step.change.remove.contains(&entry.version))
 }
 
 /// The timelines in which the replica may differ after the steps. Entries have no timelines, so the plan does not show
@@ -119,12 +130,14 @@ fn first_page(source: &Source, change: &Change) -> u32 {
 
 /// Sends one name, a page at a time. The pages are read only now, so waiting names take no memory.
 async fn send_alone(writer: ReplicaWriter<'_>, change: &Change) -> Result<(), SendError> {
-    let ReplicaWriter { source, session } = writer;
+    let ReplicaWriter { source, session, .. } = writer;
     let name = &change.name;
     let mut limit = first_page(source, change);
     let _slot = source.stream_slot().await;
     let mut planner = Planner::new(source.replica_locks());
     let mut failures = Failures::default();
+    // Its removal may be planned with a later page.
+    let mut current = None;
     while !planner.is_done_down_to(change.lowest) && !failures.has_stopped(name) {
         let below = planner.below();
         let page = versions_of(source, change, below, false, limit).await?;
@@ -137,8 +150,11 @@ async fn send_alone(writer: ReplicaWriter<'_>, change: &Change) -> Result<(), Se
         }
         let mut stored = session.versions(vec![(name.clone(), below)], limit).await?;
         let truncated = page.next.is_some();
+        current = current.or(current_with_data(&stored[0]));
         let steps = plan(source, &mut planner, &page.versions, truncated, stored.remove(0));
         let timelines = timelines_to_send(&page.versions, &steps);
+        let removed = Vec::from_iter(current.take_if(|current| is_removed(current, &steps)));
+        Box::pin(writer.keep_moved(removed, &mut failures)).await?;
         writer.apply(steps, &mut failures).await?;
         if !failures.has_stopped(name) {
             session.timelines(timelines).await.map_err(JobError::from)?;

@@ -1,5 +1,6 @@
 //! Applying planned changes at the replica, with the bytes as the source stores them.
 
+use super::moves::Moves;
 use crate::bucket::target::{JobError, SendError, Source};
 use client::OpenObject;
 use futures::{StreamExt, TryStreamExt, future::join_all, stream};
@@ -56,7 +57,12 @@ impl Failures {
     }
 
     /// Records the failure of a change, unless it ends the turn.
-    fn add(&mut self, name: &ObjectName, stops: bool, error: SendError) -> Result<(), JobError> {
+    pub fn add(
+        &mut self,
+        name: &ObjectName,
+        stops: bool,
+        error: SendError,
+    ) -> Result<(), JobError> {
         match error {
             SendError::Job(error) => return Err(error),
             SendError::Failed(failure) => self.first.entry(name.clone()).or_insert(failure),
@@ -72,6 +78,7 @@ pub struct ReplicaWriter<'a> {
     pub source: &'a Source,
     /// The session at the replica.
     pub session: &'a Session,
+    pub moves: &'a Moves,
 }
 
 impl ReplicaWriter<'_> {
