@@ -3,7 +3,7 @@
 //! Gateways report to nobody, so each daemon keeps a report in a property of the system account: the time at which the
 //! report expires, and a line for each declaration. The report of a daemon that is gone expires by itself.
 
-use crate::Warning;
+use crate::Finding;
 use model::Properties;
 use std::time::Duration;
 
@@ -39,12 +39,12 @@ pub fn expired_reports(properties: &Properties, now: u64) -> impl Iterator<Item 
 }
 
 /// A warning for each valid report among the system account's properties.
-pub fn warnings(properties: &Properties, now: u64) -> Vec<Warning> {
+pub fn warnings(properties: &Properties, now: u64) -> Vec<Finding> {
     let valid = properties.iter().filter(|(_, report)| is_valid(report, now));
     let warning = |(key, report): (&String, &String)| {
         let daemon = key.strip_prefix(PREFIX)?.to_owned();
         let declarations = report.lines().skip(1).map(str::to_owned).collect();
-        Some(Warning::DeclarationsUnapplied { daemon, declarations })
+        Some(Finding::DeclarationsUnapplied { daemon, declarations })
     };
     valid.filter_map(warning).collect()
 }

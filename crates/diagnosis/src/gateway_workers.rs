@@ -1,6 +1,6 @@
 //! The workers that run in gateways. Each gateway reports their state to a metadata node.
 
-use crate::{Survey, Warning, WorkerHealth};
+use crate::{Finding, Survey, WorkerHealth};
 use model::Worker;
 
 /// The state of a worker in one gateway.
@@ -20,8 +20,8 @@ pub struct GatewayWorker {
 
 impl GatewayWorker {
     /// The warning of `cairn cluster health`, if there is cause for one.
-    pub fn warning(&self) -> Option<Warning> {
-        Some(Warning::GatewayWorkerFailing {
+    pub fn warning(&self) -> Option<Finding> {
+        Some(Finding::GatewayWorkerFailing {
             worker: self.worker,
             gateway: self.gateway.clone(),
             why: self.trouble.clone()?,
@@ -44,11 +44,11 @@ impl Survey {
         }
     }
 
-    pub(crate) fn gateway_pauses(&self) -> impl Iterator<Item = Warning> {
+    pub(crate) fn gateway_pauses(&self) -> impl Iterator<Item = Finding> {
         Worker::IN_GATEWAYS.iter().filter_map(|&worker| {
             let until = self.settings.pause(worker, self.time)?;
             let seconds = until.saturating_sub(self.time) / 1_000_000;
-            Some(Warning::GatewayWorkerPaused { worker, until, seconds })
+            Some(Finding::GatewayWorkerPaused { worker, until, seconds })
         })
     }
 }

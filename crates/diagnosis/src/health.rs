@@ -4,7 +4,6 @@
 
 use crate::{
     Finding, Kind, Survey, WaitingStatus, WorkerHealth, leaders,
-    outage::SetOutage,
     survey::{is_in, volumes_in},
 };
 use model::{
@@ -130,6 +129,16 @@ pub enum Room {
 }
 
 impl Health {
+    /// Whether [`Self::findings`] has one of this kind.
+    pub fn has(&self, kind: Kind) -> bool {
+        self.findings.iter().any(|finding| finding.kind() == kind)
+    }
+
+    /// Whether a search for lost chunks is running.
+    pub fn is_searching(&self) -> bool {
+        self.has(Kind::Searching) || self.has(Kind::VolumeExamined)
+    }
+
     /// Whether the last censuses show that every object is readable, and no repair has found otherwise.
     pub fn is_readable(&self) -> bool {
         !matches!(self.verdict, Verdict::Unknown { .. } | Verdict::Lost { .. })
@@ -280,10 +289,9 @@ impl Survey {
         let current = self.partitions.values().filter(|report| report.current);
         let counts = current.flat_map(|report| &report.census).flat_map(|census| &census.policies);
         let metachunks = counts.map(|count| count.lost).sum();
-        let repair_found_loss =
-            self.problems.iter().any(|problem| problem.kind == Kind::ObjectsLost);
+        let repair_found_loss = self.has(Kind::ObjectsLost);
         // A leader that has lost its majority still reports its last census.
-        let has_outage = self.problems.iter().any(SetOutage::is_reported_by);
+        let has_outage = self.problems.iter().any(Finding::is_outage);
         match policies.iter().map(|row| row.now.losses).min() {
             _ if metachunks > 0 => Verdict::Lost { metachunks },
             Some(..0) => Verdict::Unknown { uncounted },

@@ -1,7 +1,7 @@
 //! Faulty links and slow hosts, from the reports of their daemons.
 
-use crate::{Kind, Problem, Warning, stop::strip_port};
-use model::{ClusterMap, Liveness, NodeId, VolumeId};
+use crate::{Finding, stop::strip_port};
+use model::{ClusterMap, Liveness, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A faulty link, as the daemon at one end sees it.
@@ -32,7 +32,7 @@ pub fn link_warnings(
     map: &ClusterMap,
     responding: &[NodeId],
     links: &[FaultyLink],
-) -> Vec<Warning> {
+) -> Vec<Finding> {
     let is_running = |address: &str| {
         map.nodes.iter().any(|node| node.address == address && responding.contains(&node.id))
             || map
@@ -63,7 +63,7 @@ pub fn link_warnings(
         let large_packets_only = of_host.iter().any(|(_, is_large_only)| *is_large_only);
         let others =
             of_host.into_iter().flat_map(|(ends, _)| ends).filter(|other| *other != host).collect();
-        warnings.push(Warning::LinkBroken { host, others, large_packets_only });
+        warnings.push(Finding::LinkBroken { host, others, large_packets_only });
     }
     if slow.is_empty() {
         return warnings;
@@ -72,41 +72,10 @@ pub fn link_warnings(
     for (host, times) in slow {
         if 2 * times.len() > other_hosts {
             warnings
-                .push(Warning::HostSlow { host, millis: times.into_values().min().unwrap_or(0) });
+                .push(Finding::HostSlow { host, millis: times.into_values().min().unwrap_or(0) });
         }
     }
     warnings
-}
-
-impl Warning {
-    /// The warning about a metadata node that reports slow syncs, if it is a member.
-    #[doc(hidden)]
-    pub fn of_slow_syncs(
-        map: &ClusterMap,
-        node: NodeId,
-        millis: u32,
-        peer_millis: u32,
-    ) -> Option<Self> {
-        let host = host_name(map, &map.node(node)?.address);
-        Some(Self::SyncsSlow { host, millis, peer_millis })
-    }
-
-    /// The warnings about the unresponsive disks of these metadata nodes and volumes.
-    #[doc(hidden)]
-    pub fn of_unresponsive_disks(
-        map: &ClusterMap,
-        nodes: &[NodeId],
-        volumes: &BTreeSet<VolumeId>,
-    ) -> Vec<Self> {
-        let of_nodes = nodes.iter().filter_map(|id| map.node(*id)).map(|node| {
-            Self::DiskUnresponsive { host: host_name(map, &node.address), volume: None }
-        });
-        let of_volumes = volumes.iter().filter_map(|id| map.volume(*id)).map(|volume| {
-            let host = volume.location.host().to_owned();
-            Self::DiskUnresponsive { host, volume: Some(volume.id) }
-        });
-        of_nodes.chain(of_volumes).collect()
-    }
 }
 
 /// Reads all volumes once for each server.
@@ -114,13 +83,6 @@ fn count_hosts(map: &ClusterMap) -> usize {
     let mut addresses = BTreeSet::from_iter(map.nodes.iter().map(|node| &node.address));
     addresses.extend(map.volumes.iter().filter(|v| v.exists()).map(|volume| &volume.address));
     BTreeSet::from_iter(addresses.into_iter().map(|address| host_name(map, address))).len()
-}
-
-/// Removes the problems that only repeat a broken link, once for each volume behind it.
-pub fn remove_link_symptoms(problems: &mut Vec<Problem>, warnings: &[Warning]) {
-    if warnings.iter().any(Warning::is_broken_link) {
-        problems.retain(|problem| problem.kind != Kind::VolumeUnheard);
-    }
 }
 
 /// The host with the most broken links; the first by name among equals.

@@ -5,12 +5,10 @@ mod cluster;
 mod servers;
 mod set;
 
-pub use cluster::{
-    EMPTY_NODE, NO_MAJORITY, NOT_ADMITTED, Readiness, ReportedPaths, of_cluster, of_new_cluster,
-};
+pub use crate::status::released::{EMPTY_NODE, NO_MAJORITY, NOT_ADMITTED};
+pub use cluster::{Readiness, ReportedPaths, of_cluster, of_new_cluster};
 pub use servers::ServerPaths;
-pub use set::{SetNames, SetOutage};
-pub(crate) use set::{is_consequence, silent_member_text};
+pub use set::SetOutage;
 
 use model::text::shell_word;
 use std::path::Path;
@@ -23,7 +21,7 @@ pub const BELOW_FLOOR_ADVICE: &str = "stop all metadata nodes, and then start th
 const MAX_NAMES: usize = 6;
 
 /// The steps for metadata that has lost its majority. Each field is empty where it is not known.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RestoreAdvice {
     /// The nodes that do not run with their data.
     pub missing: Vec<String>,
@@ -39,7 +37,7 @@ impl RestoreAdvice {
         format!("{}, which loses nothing. Otherwise {}", self.start_step(), self.restore_step())
     }
 
-    fn start_step(&self) -> String {
+    pub(crate) fn start_step(&self) -> String {
         let missing = in_parentheses(&self.missing);
         format!("start the missing metadata nodes{missing} if their data directories still exist")
     }

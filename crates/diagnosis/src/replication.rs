@@ -1,6 +1,6 @@
 //! The state of a bucket's replication, and the warnings about it.
 
-use crate::{Note, Warning, advice::replication as text};
+use crate::{Finding, Note, advice::replication as text};
 use model::ReplicationStatus;
 
 const SECOND: u64 = 1_000_000;
@@ -38,7 +38,7 @@ impl ReplicationReport {
         // An idle job becomes due with its first change.
         let due = status.due.map(|due| due.max(status.behind_since.unwrap_or(0)));
         let is_overdue = due.is_some_and(|due| status.time.saturating_sub(due) > MAX_OVERDUE);
-        let mut notes: Vec<_> = replication_warnings(status).iter().map(Warning::note).collect();
+        let mut notes: Vec<_> = replication_warnings(status).iter().map(Finding::note).collect();
         if status.worker_paused {
             notes.insert(0, text::worker_paused());
         } else if is_overdue {
@@ -50,22 +50,22 @@ impl ReplicationReport {
 }
 
 /// The warnings of `cairn cluster health` about one replication.
-pub fn replication_warnings(status: &ReplicationStatus) -> Vec<Warning> {
+pub fn replication_warnings(status: &ReplicationStatus) -> Vec<Finding> {
     let names = || (status.account.clone(), status.container.clone(), target(status));
     if let Some(reason) = status.paused {
         let (account, bucket, target) = names();
-        return vec![Warning::ReplicationPaused { account, bucket, target, reason }];
+        return vec![Finding::ReplicationPaused { account, bucket, target, reason }];
     }
     let mut warnings = Vec::new();
     if status.error.is_some() || status.failed > 0 {
         let ((account, bucket, target), error) = (names(), status.error.clone());
         let failed = status.failed;
-        warnings.push(Warning::ReplicationFailed { account, bucket, target, error, failed });
+        warnings.push(Finding::ReplicationFailed { account, bucket, target, error, failed });
     }
     if status.lag() >= MAX_LAG {
         let (account, bucket, target) = names();
         let (lag_seconds, queued) = (status.lag() / SECOND, status.queued);
-        warnings.push(Warning::ReplicationBehind { account, bucket, target, lag_seconds, queued });
+        warnings.push(Finding::ReplicationBehind { account, bucket, target, lag_seconds, queued });
     }
     warnings
 }
@@ -91,8 +91,7 @@ mod tests {
         change(&mut status);
         let report = ReplicationReport::new(&status);
         let mut words = vec![report.state];
-        words.extend(replication_warnings(&status).iter().map(Warning::kind));
-        assert!(words[1..].iter().all(|kind| Warning::KINDS.contains(kind)));
+        words.extend(replication_warnings(&status).iter().map(Finding::name));
         (words.join(" "), report.notes.into_iter().filter_map(|note| note.step).collect())
     }
 
@@ -121,7 +120,7 @@ mod tests {
     #[test]
     fn many_warnings_are_counted_and_hide_no_other_note() {
         let mut notes = vec![text::overdue(&"a".parse().unwrap(), &"b".parse().unwrap()); 12];
-        notes.push(Warning::NoMinParity { policy: "SINGLE".parse().unwrap(), parity: 0 }.note());
+        notes.push(Finding::NoMinParity { policy: "SINGLE".parse().unwrap(), parity: 0 }.note());
         let notes = text::shortened(notes);
         assert_eq!((notes[10].label, &*notes[11].text), ("access", "2 more replication warnings"));
     }

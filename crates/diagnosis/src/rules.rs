@@ -1,21 +1,30 @@
-//! The rules that find problems.
+//! The rules that find the problems of nodes, volumes and repairs. The modules have those of the other findings.
 
+pub(crate) mod copies;
+pub(crate) mod daemons;
+pub(crate) mod events;
+mod layout;
 pub(crate) mod nodes;
+pub(crate) mod secret;
 pub(crate) mod stall;
+mod survey;
 pub(crate) mod unserved;
 pub(crate) mod writable;
 
 use crate::{
-    Kind, Leaders, NodeStatus, Problem, RebuildProgress, RepairStatus, ReplicaStatus, leaders,
-    outage::{NOT_ADMITTED, SetNames, SetOutage, silent_member_text},
+    Finding, FullPart, Leaders, NodeStatus, RebuildProgress, RepairStatus, ReplicaStatus,
+    VolumeName, WaitingStatus, leaders,
+    outage::{NOT_ADMITTED, SetOutage},
     voters::has_sets,
-    words::{format_count, format_metachunks},
+    words::format_count,
 };
 use model::{
     Administrative, ClusterMap, Liveness, NodeId, PartitionId, Policy, PolicyName, Volume,
 };
 use std::collections::BTreeSet;
-use writable::PolicyUse;
+
+/// The age of an unpacked object at which packing counts as stalled: ten times the default packing delay.
+const PACKING_STALL_SECONDS: u64 = 600;
 
 /// A metadata node's response to a status request.
 #[derive(Debug, Clone)]
@@ -26,53 +35,25 @@ pub struct StatusResponse<'a> {
     pub status: Result<&'a NodeStatus, String>,
 }
 
-/// The problem of a cluster without volumes.
-pub(crate) const NO_VOLUMES: &str = "there are no volumes";
-
 /// Finds all problems of a cluster that the nodes in `reports` know of. With only one node's report, the result has the
 /// problems of the cluster map and of the partitions which that node leads.
-pub fn problems(map: &ClusterMap, reports: &[StatusResponse<'_>]) -> Vec<Problem> {
-    problems_naming_buckets(map, reports, &[])
-}
-
-/// Like [`problems`], but names the buckets in `uses` whose policy cannot be written. Only for operators.
-pub fn problems_naming_buckets(
-    map: &ClusterMap,
-    reports: &[StatusResponse<'_>],
-    uses: &[PolicyUse],
-) -> Vec<Problem> {
-    let nodes: Vec<&NodeStatus> =
-        reports.iter().filter_map(|report| report.status.as_ref().ok().copied()).collect();
-    let mut finder = ProblemFinder {
-        map,
-        leaders: leaders(nodes.iter().copied()),
-        nodes,
-        queried: reports.iter().map(|report| report.node).collect(),
-        outages: Vec::new(),
-        problems: Vec::new(),
-    };
+pub fn problems(map: &ClusterMap, reports: &[StatusResponse<'_>]) -> Vec<Finding> {
+    let mut finder = ProblemFinder::new(map, reports);
     finder.check_silent_nodes(reports);
     finder.check_nodes();
     finder.check_leaders();
     finder.check_volumes();
     finder.check_unserved_volumes();
-    finder.check_policies(uses);
+    finder.check_policies();
     finder.check_repairs();
-    finder.problems.extend(crate::packing::problem(&finder.leaders));
+    finder.check_packing();
     finder.problems
 }
 
 /// The problems that block writes, as far as the cluster map alone shows them.
-pub fn write_problems(map: &ClusterMap) -> Vec<Problem> {
-    let mut finder = ProblemFinder {
-        map,
-        nodes: Vec::new(),
-        queried: BTreeSet::new(),
-        leaders: Leaders::new(),
-        outages: Vec::new(),
-        problems: Vec::new(),
-    };
-    finder.check_policies(&[]);
+pub fn write_problems(map: &ClusterMap) -> Vec<Finding> {
+    let mut finder = ProblemFinder::new(map, &[]);
+    finder.check_policies();
     finder.problems
 }
 
@@ -84,25 +65,40 @@ struct ProblemFinder<'a> {
     queried: BTreeSet<NodeId>,
     leaders: Leaders<'a>,
     outages: Vec<SetOutage>,
-    problems: Vec<Problem>,
+    problems: Vec<Finding>,
 }
 
-impl ProblemFinder<'_> {
-    fn report(&mut self, kind: Kind, text: String) {
-        self.problems.push(Problem { kind, text });
+impl<'a> ProblemFinder<'a> {
+    fn new(map: &'a ClusterMap, reports: &[StatusResponse<'a>]) -> Self {
+        let nodes =
+            Vec::from_iter(reports.iter().filter_map(|it| it.status.as_ref().ok().copied()));
+        Self {
+            map,
+            leaders: leaders(nodes.iter().copied()),
+            nodes,
+            queried: reports.iter().map(|report| report.node).collect(),
+            outages: Vec::new(),
+            problems: Vec::new(),
+        }
+    }
+
+    fn report(&mut self, problem: Finding) {
+        self.problems.push(problem);
     }
 
     /// Finds metadata nodes that cannot serve, and an unfinished recovery.
     fn check_nodes(&mut self) {
         if self.nodes.iter().any(|node| node.recovering) {
-            self.problems.push(crate::problem::recovering(None));
+            self.report(Finding::Recovering { step: None });
         }
         for node in &self.nodes {
             let mut problems = nodes::problems(self.map, node);
             // A survivor waits for the others of its set.
             if self.is_in_outage(node.id) {
-                problems.retain(|problem| {
-                    problem.kind != Kind::NodeStalled && !problem.text.ends_with(NOT_ADMITTED)
+                problems.retain(|problem| match problem {
+                    Finding::NodeStalled { .. } => false,
+                    Finding::NodeNotReady { why, .. } => why != NOT_ADMITTED,
+                    _ => true,
                 });
             }
             self.problems.extend(problems);
@@ -125,11 +121,7 @@ impl ProblemFinder<'_> {
             if self.leaders.contains_key(&id) || has_unqueried_leader || is_reported {
                 continue;
             }
-            let name = match id {
-                PartitionId::DIRECTORY => "the cluster partition (partition 0)".to_owned(),
-                PartitionId(number) => format!("partition {number}"),
-            };
-            self.report(Kind::NoLeader, format!("{name} has no leader"));
+            self.report(Finding::NoLeader { partition: id });
         }
     }
 
@@ -140,15 +132,14 @@ impl ProblemFinder<'_> {
         if may_have_sets && self.leaders.contains_key(&PartitionId::DIRECTORY) {
             self.outages = SetOutage::without(self.map, &failed.map(|it| it.node).collect());
         }
-        let names = SetNames::default();
-        self.problems.extend(self.outages.iter().map(|outage| outage.problem(&names)));
-        for report in reports {
-            let Err(why) = &report.status else { continue };
-            let text = match self.map.node(report.node) {
-                Some(node) if self.is_in_outage(node.id) => silent_member_text(&node.address),
-                _ => why.clone(),
-            };
-            self.report(Kind::NodeSilent, text);
+        for outage in self.outages.clone() {
+            self.report(Finding::SetWithoutMajority { outage, set: None, buckets: Vec::new() });
+        }
+        for &StatusResponse { node, ref status } in reports {
+            let Err(why) = status else { continue };
+            let address = nodes::address_of(self.map, node);
+            let in_outage = self.is_in_outage(node);
+            self.report(Finding::NodeSilent { node, address, why: why.clone(), in_outage });
         }
     }
 
@@ -162,9 +153,8 @@ impl ProblemFinder<'_> {
             match (volume.administrative, volume.liveness) {
                 (Administrative::Out, _) => self.check_out_volume(volume),
                 (_, Liveness::Down) => {
-                    let why =
-                        volume.trouble.as_ref().map_or(String::new(), |why| format!(": {why}"));
-                    self.report(Kind::VolumeDown, format!("{} is down{why}", volume_label(volume)));
+                    let why = volume.trouble.clone();
+                    self.report(Finding::VolumeDown { volume: volume.into(), why });
                 }
                 (_, Liveness::Up) => self.check_up_volume(volume),
             }
@@ -176,12 +166,19 @@ impl ProblemFinder<'_> {
         let map = self.map;
         for volume in &map.volumes {
             let Some(empty) = volume.empty_path() else { continue };
-            if volume.administrative != Administrative::Out || !self.is_rebuilt(volume) {
-                self.report(Kind::VolumeLeftOut, unserved::missing_volume_text(map, volume, empty));
+            let out = volume.administrative == Administrative::Out;
+            if !out || !self.is_rebuilt(volume) {
+                self.report(Finding::VolumeMissing {
+                    volume: VolumeName::new(map, volume),
+                    address: volume.address.clone(),
+                    path: empty.path.clone().into(),
+                    out,
+                });
             }
         }
-        for text in unserved::reports(self.nodes.iter().copied()) {
-            self.report(Kind::VolumeLeftOut, text);
+        let reports = self.nodes.iter().flat_map(|node| node.left_out.iter().cloned());
+        for report in BTreeSet::from_iter(reports) {
+            self.report(Finding::VolumeLeftOut { report });
         }
     }
 
@@ -194,54 +191,38 @@ impl ProblemFinder<'_> {
     fn check_out_volume(&mut self, volume: &Volume) {
         let partitions: Vec<_> =
             self.leaders.keys().copied().filter(|id| *id != PartitionId::DIRECTORY).collect();
-        let rebuild = RebuildProgress::of(volume.id, &partitions, &self.leaders);
-        if rebuild.is_done() {
-            return;
+        let progress = RebuildProgress::of(volume.id, &partitions, &self.leaders);
+        if !progress.is_done() {
+            let partitions = partitions.len();
+            self.report(Finding::VolumeNotEmpty { volume: volume.into(), progress, partitions });
         }
-        let mut text = format!("{} is out and not empty yet: ", volume_label(volume));
-        if rebuild.searching > 0 {
-            let (searching, total) = (rebuild.searching, partitions.len());
-            text.push_str(&format!(
-                "{searching} of {total} partitions are searching for its chunks, and "
-            ));
-        }
-        let left = rebuild.left_text();
-        let remain =
-            if left == "1" { "chunk found so far remains" } else { "chunks found so far remain" };
-        text.push_str(&format!("{left} {remain} to be rebuilt elsewhere"));
-        self.report(Kind::VolumeNotEmpty, text);
     }
 
     fn check_up_volume(&mut self, volume: &Volume) {
         let unheard = self.nodes.iter().filter(|n| n.unheard.contains(&volume.id)).count();
+        let takes_chunks = volume.score > 0;
         if unheard > 0 {
-            let (name, total) = (volume_label(volume), self.nodes.len());
-            self.report(
-                Kind::VolumeUnheard,
-                format!(
-                    "{unheard} of {total} metadata nodes have had no heartbeat from {name} yet"
-                ),
-            );
-        } else if let Some(why) = &volume.vitals.trouble {
-            let state = if volume.score == 0 { "accepts no new chunks" } else { "has a problem" };
+            let nodes = self.nodes.len();
+            self.report(Finding::VolumeUnheard { volume: volume.into(), unheard, nodes });
+        } else if let Some(why) = volume.vitals.trouble.clone() {
             // The name refers to the provider's bucket behind a remote volume, not to a user's bucket.
-            self.report(Kind::BucketTrouble, format!("{} {state}: {why}", volume_label(volume)));
-        } else if volume.score == 0 && volume.administrative == Administrative::In {
-            let why = volume.vitals.shortage.as_deref().unwrap_or("it accepts no new chunks");
-            self.report(Kind::VolumeFull, format!("{} is full: {why}", volume_label(volume)));
+            self.report(Finding::BucketTrouble { volume: volume.into(), takes_chunks, why });
+        } else if !takes_chunks && volume.administrative == Administrative::In {
+            let why = volume.vitals.shortage.clone();
+            self.report(Finding::VolumeFull { volume: volume.into(), why });
         }
     }
 
     /// Checks that the policies in use are writable: the default, the containers' policies, and their
     /// small-object policies.
-    fn check_policies(&mut self, uses: &[PolicyUse]) {
+    fn check_policies(&mut self) {
         let map = self.map;
         if map.volumes.iter().all(|v| v.administrative == Administrative::Out) {
-            self.report(Kind::NoVolumes, NO_VOLUMES.to_owned());
+            self.report(Finding::NoVolumes {});
             return;
         }
         if map.is_full() {
-            self.report_full_store("delete objects, or add volumes");
+            self.report_full_store(FullPart::Volumes);
             return;
         }
         self.check_metadata_space();
@@ -251,34 +232,27 @@ impl ProblemFinder<'_> {
         let used = used.into_iter().filter_map(|name| map.policy(name).ok());
         let mut checked = BTreeSet::new();
         for policy in [default].into_iter().chain(used) {
-            let (role, alternative) = if policy.name == default.name {
-                let remedy =
-                    "choose another default with `cairn storage-policy set POLICY --default`";
-                ("the default policy".to_owned(), remedy.to_owned())
-            } else {
-                writable::role_and_remedy(&policy.name, uses)
-            };
             let small = policy.small.as_ref().and_then(|small| map.policy(&small.policy).ok());
-            let small = small.map(|small| ("the small-object policy", small));
-            for (role, policy) in [(role.as_str(), policy)].into_iter().chain(small) {
-                if checked.insert(&policy.name)
-                    && let Some(why) = unwritable_reason(policy, &map.pool_of(&policy.name))
+            for written in [policy].into_iter().chain(small) {
+                if checked.insert(&written.name)
+                    && let Some(why) = unwritable_reason(written, &map.pool_of(&written.name))
                 {
-                    self.report(Kind::PolicyUnwritable, format!("{role} {why}, or {alternative}"));
+                    let all_uses = self.nodes.iter().flat_map(|node| &node.facts.policy_uses);
+                    let uses = BTreeSet::from_iter(all_uses.filter(|it| it.policy == policy.name));
+                    let is_default = policy.name == default.name;
+                    let uses = (!is_default).then(|| uses.into_iter().cloned().collect());
+                    let is_for_small = written.name != policy.name;
+                    self.report(Finding::PolicyUnwritable { uses, is_for_small, why });
                 }
             }
         }
     }
 
-    /// Advises `remedy`, unless a node is about to free space.
-    fn report_full_store(&mut self, remedy: &str) {
-        const FULL: &str = "the store is full and accepts only deletes";
-        if self.nodes.iter().any(|node| node.disk.is_some_and(|disk| disk.frees_space)) {
-            self.report(Kind::StoreFull, FULL.to_owned());
-            let text = "Cairn is freeing the space of deleted data and of the metadata's log";
-            self.report(Kind::FreeingSpace, text.to_owned());
-        } else {
-            self.report(Kind::StoreFull, format!("{FULL}: {remedy}"));
+    fn report_full_store(&mut self, part: FullPart) {
+        let frees_space = self.nodes.iter().any(|node| node.disk.is_some_and(|it| it.frees_space));
+        self.report(Finding::StoreFull { part, frees_space });
+        if frees_space {
+            self.report(Finding::FreeingSpace {});
         }
     }
 
@@ -293,57 +267,38 @@ impl ProblemFinder<'_> {
             .filter(|partition| partition.members.iter().all(|id| low.contains(id)))
             .count();
         if !low.is_empty() && low.len() == map.nodes.len() {
-            self.report_full_store(
-                "delete objects, or free space on the disks of the metadata nodes",
-            );
+            self.report_full_store(FullPart::Metadata);
         } else if full > 0 && has_sets(map, self.nodes.iter().copied()) {
-            let text = format!(
-                "a replica set is full, so the buckets in {} accept only deletes: delete objects, \
-                 or free space on the disks of its metadata nodes",
-                format_count(full as u64, "partition")
-            );
-            self.report(Kind::StoreFull, text);
+            let part = FullPart::Partitions(full as u64);
+            self.report(Finding::StoreFull { part, frees_space: false });
         }
     }
 
     /// Reports pending repairs, and running searches for lost chunks.
     fn check_repairs(&mut self) {
+        let map = self.map;
         let replicas: Vec<&ReplicaStatus> = self.leaders.values().map(|(_, r)| *r).collect();
         let queued: u64 = replicas.iter().map(|r| r.repairs_queued).sum();
         if queued > 0 {
-            self.report(
-                Kind::RepairsWaiting,
-                format!("the lost chunks of {} wait for repair", format_metachunks(queued)),
-            );
+            self.report(Finding::RepairsWaiting { metachunks: queued });
         }
         let repairs: Vec<&RepairStatus> =
             replicas.iter().filter_map(|r| r.repairs.as_ref()).collect();
         let without_target: u64 = repairs.iter().map(|r| r.without_target).sum();
         if without_target > 0 {
-            let text = format!(
-                "the repair of {} needs another volume: every writable volume already holds one of their chunks",
-                format_count(without_target, "metachunk")
-            );
-            self.report(Kind::RepairsWithoutVolume, text);
+            let locked = map.volumes.iter().filter(|volume| {
+                volume.administrative == Administrative::Locked && volume.liveness == Liveness::Up
+            });
+            let locked = locked.map(|volume| volume.id).collect();
+            self.report(Finding::RepairsWithoutVolume { metachunks: without_target, locked });
         }
         let unreadable: u64 = repairs.iter().map(|r| r.unreadable).sum();
         if unreadable > 0 {
-            let text = format!(
-                "too few chunks remain of {}: their objects are lost unless a volume that is down comes \
-                 back; `cairn cluster lost` lists them",
-                format_count(unreadable, "metachunk")
-            );
-            self.report(Kind::ObjectsLost, text);
+            self.report(Finding::ObjectsLost { metachunks: unreadable });
         }
-        let map = self.map;
         let suspects: Vec<_> = volumes_being_checked(map, &self.leaders).collect();
-        for volume in &suspects {
-            let text = format!(
-                "{} has lost a chunk: its other chunks count as unavailable until Cairn has \
-                 checked them",
-                volume_label(volume)
-            );
-            self.report(Kind::Searching, text);
+        for &volume in &suspects {
+            self.report(Finding::VolumeExamined { volume: volume.into() });
         }
         // Volumes that are out, or being checked for further lost chunks, were reported above.
         let is_not_reported_yet = |id| {
@@ -355,14 +310,17 @@ impl ProblemFinder<'_> {
         };
         let searching = replicas.iter().filter(searches).count() as u64;
         if searching > 0 {
-            let text = format!(
-                "a search for lost chunks is running in {}",
-                format_count(searching, "partition")
-            );
-            self.report(Kind::Searching, text);
+            self.report(Finding::Searching { partitions: searching });
         }
         if let Some(why) = repairs.iter().find_map(|r| r.paused.clone()) {
-            self.report(Kind::RepairsPaused, why);
+            self.report(Finding::RepairsPaused { why });
+        }
+    }
+
+    fn check_packing(&mut self) {
+        let backlog = WaitingStatus::sum(self.leaders.values().map(|(_, replica)| *replica));
+        if backlog.oldest_seconds >= PACKING_STALL_SECONDS {
+            self.report(Finding::PackingStalled { backlog });
         }
     }
 }
@@ -380,10 +338,6 @@ pub(crate) fn volumes_being_checked<'a>(
             && volume.administrative != Administrative::Out
             && searched.contains(&volume.id)
     })
-}
-
-pub(crate) fn volume_label(volume: &Volume) -> String {
-    format!("volume {} ({})", volume.id, volume.location)
 }
 
 /// Why a policy is unwritable, if it is. A write needs at least as many volumes as the policy's width, and a

@@ -1,6 +1,6 @@
 //! The warnings about replica sets and the moves between them.
 
-use crate::{Warning, words::format_bytes};
+use crate::{Finding, words::format_bytes};
 use model::{SetReport, SetsReport};
 
 /// Less metadata never calls for another set: the disk is filled by something else, or the load is a short burst.
@@ -11,9 +11,9 @@ const COPIES_ON_DISK: u64 = 3;
 
 const MAX_APPLY_PERMILLE: u32 = 700;
 
-impl Warning {
+impl Finding {
     /// The warnings that follow from a report of the replica sets.
-    pub fn of_sets(report: &SetsReport) -> Vec<Self> {
+    pub(crate) fn of_sets(report: &SetsReport) -> Vec<Self> {
         let mut warnings = Vec::new();
         warnings.extend(shortage(report).map(|reason| Self::SetNeeded { reason }));
         for set in &report.sets {

@@ -3,7 +3,7 @@
 pub(crate) mod clients;
 mod cluster;
 
-use crate::{Survey, VolumeName, Warning};
+use crate::{Finding, Survey, VolumeName};
 use model::{
     Worker,
     activity::{Activity, Counts},
@@ -52,7 +52,7 @@ pub(crate) fn is_idle(activity: &Activity) -> bool {
 pub(crate) fn find_causes(
     activity: &Activity,
     survey: Option<&Survey>,
-    warnings: &[Warning],
+    warnings: &[Finding],
     busy_daemons: &[&str],
 ) -> Vec<SpeedCause> {
     let total = &activity.tables.total;

@@ -1,5 +1,8 @@
 //! The status that a metadata node reports.
 
+pub(crate) mod released;
+
+use crate::{CopyStatus, FaultyLink, GatewayWorker, PolicyUse, ShareStatus};
 use model::{NodeId, PartitionId, PolicyName, VolumeId};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -25,6 +28,67 @@ pub struct NodeStatus {
     pub trouble: Option<String>,
     /// Whether the cluster was restored, and no operator has finished the recovery.
     pub recovering: bool,
+    /// What only the rules read.
+    #[serde(skip)]
+    pub facts: NodeFacts,
+}
+
+/// What a metadata node knows about itself and about the daemons that report to it.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct NodeFacts {
+    /// The name of its machine.
+    pub host: String,
+    /// Why it cannot write or upload its audit log.
+    pub audit_trouble: Option<String>,
+    /// The gateways' checks of their Vaults.
+    pub vaults: Vec<VaultStatus>,
+    /// The workers in gateways.
+    pub gateway_workers: Vec<GatewayWorker>,
+    /// The gateways that report a stall.
+    pub stalled_gateways: Vec<String>,
+    /// The largest lead of a partition's log time, in microseconds.
+    pub log_time_ahead: u64,
+    /// `ACCOUNT/BUCKET` of a bucket that has waited over a day for a confirmation of the clock.
+    pub overdue_bucket: Option<String>,
+    /// The faulty links that daemons have reported, or that its own probes have found.
+    pub links: Vec<FaultyLink>,
+    /// Whether one of those refuses connections, as a server does that is about to start.
+    pub has_refusal: bool,
+    /// The daemons whose processors are exhausted.
+    pub busy_daemons: Vec<String>,
+    /// The milliseconds of a sync of its log, and of its peers' logs, if its own are much slower.
+    pub slow_syncs: Option<(u32, u32)>,
+    /// The volumes whose disks sleep.
+    pub asleep: Vec<VolumeId>,
+    /// The volumes that are newer than the metadata.
+    pub newer_volumes: Vec<VolumeId>,
+    /// The volumes whose disks are either busy or hung.
+    pub unresponsive_volumes: Vec<VolumeId>,
+    /// Whether the disk of its log is.
+    pub unresponsive_log: bool,
+    /// The addresses of former members that still run.
+    pub former_members: Vec<String>,
+    /// The copies of a single server's metadata.
+    pub copies: Option<CopyStatus>,
+    /// The shares of a single server's secret.
+    pub shares: Option<ShareStatus>,
+    /// The encrypted versions in the partitions that it leads which no key opens.
+    pub versions_without_key: u64,
+    /// Some buckets of each policy. Problems name them, so this is only for operators.
+    pub policy_uses: Vec<PolicyUse>,
+}
+
+/// The result of a gateway's last check of a Vault.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct VaultStatus {
+    /// The Vault's name in the gateway's settings.
+    pub vault: String,
+    /// The gateway's host and first port.
+    pub gateway: String,
+    /// Why the check failed. Completes "Vault NAME".
+    pub failure: Option<String>,
+    /// The token's remaining seconds, if they are few and no renewal extends them.
+    pub token_seconds: Option<u64>,
 }
 
 /// The disk of a metadata node's data directory.

@@ -1,7 +1,7 @@
 //! Whether a host may be switched off now.
 
 use crate::{
-    Health, NodeStatus, Survey, Warning, leaders,
+    Finding, Health, NodeStatus, Survey, leaders,
     links::host_name,
     node_hosts::hosts_depended_on,
     quorums::{Quorums, changing_partitions},
@@ -52,22 +52,18 @@ pub enum Objection {
 
 impl Survey {
     /// Everything that status reports against a node that responds, a sentence each.
-    pub(crate) fn faults_of(&self, node: &NodeStatus, warnings: &[Warning]) -> Vec<String> {
-        let is_about_node = |warning: &&Warning| {
-            let Warning::SyncsSlow { host, .. } = warning else { return false };
+    pub(crate) fn faults_of(&self, node: &NodeStatus, warnings: &[Finding]) -> Vec<String> {
+        let is_about_node = |warning: &&Finding| {
+            let Finding::SyncsSlow { host, .. } = warning else { return false };
             self.map.node(node.id).is_some_and(|node| host_name(&self.map, &node.address) == *host)
         };
-        let slowness = warnings.iter().filter(is_about_node).map(|warning| warning.note().text);
-        nodes::problems(&self.map, node)
-            .into_iter()
-            .map(|problem| problem.text)
-            .chain(slowness)
-            .collect()
+        let problems = nodes::problems(&self.map, node);
+        problems.iter().chain(warnings.iter().filter(is_about_node)).map(Finding::text).collect()
     }
 
     /// The metadata nodes that respond and have no fault.
     #[doc(hidden)]
-    pub fn working_nodes(&self, warnings: &[Warning]) -> Vec<&NodeStatus> {
+    pub fn working_nodes(&self, warnings: &[Finding]) -> Vec<&NodeStatus> {
         self.nodes.iter().filter(|node| self.faults_of(node, warnings).is_empty()).collect()
     }
 
@@ -165,7 +161,7 @@ impl Survey {
     }
 
     /// Like [`Self::may_stop`], but also with the broken links among `warnings`.
-    pub fn may_stop_with(&self, host: &str, warnings: &[Warning]) -> StopVerdict {
+    pub fn may_stop_with(&self, host: &str, warnings: &[Finding]) -> StopVerdict {
         self.may_stop_with_sets(host, warnings, &SetsReport::default())
     }
 
@@ -174,7 +170,7 @@ impl Survey {
     pub fn may_stop_with_sets(
         &self,
         host: &str,
-        warnings: &[Warning],
+        warnings: &[Finding],
         sets: &SetsReport,
     ) -> StopVerdict {
         let is_on_host = |address: &str| address == host || strip_port(address) == host;
@@ -227,7 +223,7 @@ impl Survey {
 
     /// The broken links, very slow hosts, unresponsive disks and stalled gateways that would remain if a host stopped. If
     /// no daemon has reported one, a missing heartbeat counts.
-    pub fn broken_links_without(&self, host: &str, warnings: &[Warning]) -> Vec<Warning> {
+    pub fn broken_links_without(&self, host: &str, warnings: &[Finding]) -> Vec<Finding> {
         let stays = |name: &String| {
             let is_in_domain =
                 volumes_in(&self.map, host).any(|volume| volume.location.host() == name);
@@ -235,18 +231,18 @@ impl Survey {
                 name == host || strip_port(name) == host || *name == host_name(&self.map, host);
             !is_in_domain && !is_at_address
         };
-        let remaining = |warning: &Warning| {
-            if let Warning::HostSlow { host, millis } = warning {
+        let remaining = |warning: &Finding| {
+            if let Finding::HostSlow { host, millis } = warning {
                 return (stays(host) && *millis >= MAX_PROBE_MILLIS).then(|| warning.clone());
             }
-            if let Warning::DiskUnresponsive { host, .. } = warning {
+            if let Finding::DiskUnresponsive { host, .. } = warning {
                 return stays(host).then(|| warning.clone());
             }
-            if let Warning::GatewayStalled { gateway } = warning {
+            if let Finding::GatewayStalled { gateway } = warning {
                 return stays(&host_name(&self.map, gateway)).then(|| warning.clone());
             }
             let mut warning = warning.clone();
-            let Warning::LinkBroken { host, others, .. } = &mut warning else { return None };
+            let Finding::LinkBroken { host, others, .. } = &mut warning else { return None };
             others.retain(stays);
             (stays(host) && !others.is_empty()).then_some(warning)
         };
@@ -263,7 +259,7 @@ impl Survey {
             let others: BTreeSet<_> =
                 running.map(|volume| host_name(&self.map, &volume.address)).collect();
             let host = host_name(&self.map, &self.map.node(status.id)?.address);
-            remaining(&Warning::LinkBroken {
+            remaining(&Finding::LinkBroken {
                 host,
                 others: Vec::from_iter(others),
                 large_packets_only: false,
@@ -272,14 +268,9 @@ impl Survey {
         Vec::from_iter(self.nodes.iter().find_map(unheard_by))
     }
 
-    /// Whether every partition keeps a majority without a site, rack or host, by its full name.
-    pub fn keeps_majority_without(&self, domain: &str) -> bool {
-        self.keeps_majority_despite(domain, &[])
-    }
-
-    /// Like [`Self::keeps_majority_without`], but also with the faults of nodes among `warnings`.
-    #[doc(hidden)]
-    pub fn keeps_majority_despite(&self, domain: &str, warnings: &[Warning]) -> bool {
+    /// Whether every partition keeps a majority without a site, rack or host, by its full name, and despite the
+    /// faults of nodes among `warnings`.
+    pub fn keeps_majority_despite(&self, domain: &str, warnings: &[Finding]) -> bool {
         self.partitions_without_majority(
             domain,
             volumes_in(&self.map, domain).map(|volume| &*volume.address).collect(),
@@ -289,7 +280,7 @@ impl Survey {
     }
 
     /// Whether every partition keeps a majority without any one host, including hosts that have no volumes.
-    pub(crate) fn keeps_majority_without_any_host(&self, warnings: &[Warning]) -> bool {
+    pub(crate) fn keeps_majority_without_any_host(&self, warnings: &[Finding]) -> bool {
         let keeps_majority = |node: &Node| {
             let host = strip_port(&node.address);
             self.partitions_without_majority(
@@ -310,7 +301,7 @@ impl Survey {
         host: &str,
         servers: BTreeSet<&str>,
         sets: &SetsReport,
-        warnings: &[Warning],
+        warnings: &[Finding],
     ) -> usize {
         // An address that several hosts share, such as a proxy's, does not identify a host.
         let is_host_address = |machine_name: &str| {
@@ -350,7 +341,7 @@ impl Survey {
         &self,
         stopping: &BTreeSet<NodeId>,
         sets: &SetsReport,
-        warnings: &[Warning],
+        warnings: &[Finding],
     ) -> usize {
         // If no node's address matches, the host may still run a node under another name, so assume that one voter
         // of each set stops.

@@ -1,6 +1,6 @@
 //! The combined reports of all metadata nodes on their censuses and background work.
 
-use crate::{NodeStatus, Problem, leaders, rules::volumes_being_checked};
+use crate::{Finding, Kind, NodeStatus, leaders, rules::volumes_being_checked};
 use model::{
     Administrative, Census, ClusterMap, Error, Liveness, Load, Method, PartitionId,
     PartitionReport, PolicyName, Subject, Upkeep, Volume, VolumeId, WorkerReport, WorkerSettings,
@@ -26,7 +26,7 @@ pub struct Survey {
     /// The status of each node, if it was requested too.
     pub nodes: Vec<NodeStatus>,
     /// The problems found in `nodes`.
-    pub problems: Vec<Problem>,
+    pub problems: Vec<Finding>,
 }
 
 impl Survey {
@@ -49,6 +49,11 @@ impl Survey {
             }
         }
         Self { map, time, settings, workers, partitions, nodes: Vec::new(), problems: Vec::new() }
+    }
+
+    /// Whether [`Self::problems`] has one of this kind.
+    pub(crate) fn has(&self, kind: Kind) -> bool {
+        self.problems.iter().any(|problem| problem.kind() == kind)
     }
 
     /// The available censuses.

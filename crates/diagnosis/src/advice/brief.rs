@@ -2,13 +2,14 @@
 //! volumes.
 
 use super::{
-    Note, SafetyReport, backup_note,
-    safety::{HostLoss, has_problem, host_loss},
+    Note,
+    routine::backup_note,
+    safety::{HostLoss, host_loss},
 };
-use crate::{Kind, Survey, Verdict, Warning, words::format_count};
+use crate::{Finding, Kind, Report, Survey, Verdict, words::format_count};
 use model::{Administrative, Liveness, Volume};
 
-/// A [`SafetyReport`] in a few words.
+/// A [`Report`] in a few words.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct BriefReport {
@@ -34,30 +35,30 @@ pub struct BriefReport {
 
 impl BriefReport {
     /// Shortens the report on a survey.
-    pub fn new(survey: &Survey, report: &SafetyReport) -> Self {
+    pub fn new(survey: &Survey, report: &Report) -> Self {
         let disks = model::volumes_by_disk(working_volumes(survey)).len();
         let verdict = report.health.verdict;
         let losses = usize::try_from(report.health.disk_losses()).unwrap_or(0);
         let is_intact = matches!(verdict, Verdict::Whole { .. } | Verdict::Empty);
-        let may_lack_objects = has_problem(&report.health, Kind::ObjectsLost)
-            || has_problem(&report.health, Kind::Recovering)
-            || report.warnings.iter().any(|it| matches!(it, Warning::MetadataRolledBack { .. }));
-        let is_about_system_disk = |warning: &&Warning| {
-            matches!(warning, Warning::MetadataCopies { further_disks: 0.., .. })
+        let may_lack_objects = report.has(Kind::ObjectsLost)
+            || report.has(Kind::Recovering)
+            || report.has(Kind::MetadataRolledBack);
+        let is_about_system_disk = |warning: &&Finding| {
+            matches!(warning, Finding::MetadataCopies { further_disks: 0.., .. })
         };
-        let is_about_secret = |warning: &&Warning| matches!(warning, Warning::SecretShares { .. });
+        let is_about_secret = |warning: &&Finding| matches!(warning, Finding::SecretShares { .. });
         let up = survey.volumes().filter(|volume| volume.liveness == Liveness::Up);
         let capacity = model::Capacity::of(up.filter(|volume| !survey.is_drained_trial(volume)));
         Self {
             disks,
-            secret: report.warnings.iter().find(is_about_secret).map(Warning::note),
+            secret: report.warnings.iter().find(is_about_secret).map(Finding::note),
             capacity: capacity.total,
             free: capacity.free,
             losses_survived: (report.health.is_readable() && !may_lack_objects).then_some(losses),
             safety: is_intact.then(|| safety_note(survey, report, disks, losses)),
             repairs: repairs_note(report),
             backup: backup_note(&report.health),
-            system_disk: report.warnings.iter().find(is_about_system_disk).map(Warning::note),
+            system_disk: report.warnings.iter().find(is_about_system_disk).map(Finding::note),
         }
     }
 }
@@ -70,13 +71,13 @@ fn working_volumes(survey: &Survey) -> impl Iterator<Item = &Volume> {
     })
 }
 
-fn repairs_note(report: &SafetyReport) -> Option<Note> {
+fn repairs_note(report: &Report) -> Option<Note> {
     // Waiting does not bring back unreadable objects.
     let step =
         report.health.is_readable().then(|| "wait, then run `cairn status` again".to_owned());
     let text = if report.is_rebuilding() {
         "Cairn is rebuilding the lost data"
-    } else if has_problem(&report.health, Kind::Searching) && report.can_repair() {
+    } else if report.health.is_searching() && report.can_repair() {
         "Cairn is looking for lost data, and is rebuilding what it finds"
     } else {
         return None;
@@ -84,7 +85,7 @@ fn repairs_note(report: &SafetyReport) -> Option<Note> {
     Some(super::note("repairs", text.to_owned(), step))
 }
 
-fn safety_note(survey: &Survey, report: &SafetyReport, disks: usize, losses: usize) -> Note {
+fn safety_note(survey: &Survey, report: &Report, disks: usize, losses: usize) -> Note {
     let is_shared = report.shared_disk().is_some();
     let hosts = match host_loss(survey, &report.health, &report.warnings) {
         HostLoss::Survived => ", or of any one host",
@@ -102,7 +103,7 @@ fn safety_note(survey: &Survey, report: &SafetyReport, disks: usize, losses: usi
     if report.health.waiting > 0 && losses > 0 {
         text += "; the newest small objects are only as safe as the metadata";
     }
-    if report.warnings.iter().any(|it| matches!(it, Warning::DisksAsleep { .. })) {
+    if report.has(Kind::DisksAsleep) {
         text += "; sleeping disks were not checked";
     }
     let step = "before you store data that matters, add disks; `cairn cluster health` says how";

@@ -1,8 +1,8 @@
 //! Renders the plan and the state of a redundancy goal as text.
 
-use super::{Advice, Note, note, volume_list};
+use super::{Advice, Context, Note, note, volume_list};
 use crate::{
-    GoalPlan, GoalStatus, Warning,
+    Finding, GoalPlan, GoalStatus,
     goal::{goal_flags, implies},
     words::{format_bytes, format_count, format_duration, format_method, method_in_name},
 };
@@ -137,13 +137,11 @@ impl GoalStatus {
         notes.extend(self.work_text().map(|text| note("work", text, None)));
         // The verdict has the numbers of `BelowGoal`, and its remedy matters only if re-encoding does not suffice.
         let adds_news =
-            |warning: &&Warning| !matches!(warning, Warning::BelowGoal { bytes_to_move: 0, .. });
-        notes.extend(
-            self.warnings
-                .iter()
-                .filter(adds_news)
-                .map(|warning| warning.note_for(self.shared_disks)),
-        );
+            |warning: &&Finding| !matches!(warning, Finding::BelowGoal { bytes_to_move: 0, .. });
+        let shared =
+            self.shared_disks.then(|| Finding::SharedDisk { volumes: Vec::new(), all: false });
+        let context = Context { now: 0, all: shared.as_slice() };
+        notes.extend(self.warnings.iter().filter(adds_news).map(|it| it.note_in(&context, "")));
         notes.extend(locked_note(self.locked_objects, self.locked_bytes));
         notes.extend(replaces_note(&self.policy, &self.replaces));
         let command = format!(
@@ -163,9 +161,9 @@ impl GoalStatus {
     /// One line about the work that remains; `None` once the goal is [done](Self::done).
     pub fn progress(&self) -> Option<String> {
         let obstacle = self.warnings.iter().find(|warning| {
-            matches!(warning, Warning::ReencodeStuck { .. } | Warning::GoalUnreachable { .. })
+            matches!(warning, Finding::ReencodeStuck { .. } | Finding::GoalUnreachable { .. })
         });
-        let text = obstacle.map(|warning| warning.note().text).or_else(|| self.work_text());
+        let text = obstacle.map(|warning| warning.text()).or_else(|| self.work_text());
         (!self.done).then(|| text.unwrap_or_else(|| self.verdict()))
     }
 

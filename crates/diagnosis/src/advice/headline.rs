@@ -1,10 +1,6 @@
-//! The verdict of a [`SafetyReport`] in a few plain words, with a level for its sign and color.
+//! The verdict of a [`Report`] in a few plain words, with a level for its sign and color.
 
-use super::{
-    Note,
-    safety::{SafetyReport, has_problem, reports_outage, rollback},
-};
-use crate::{Kind, Verdict, Warning, words::format_count};
+use crate::{Finding, Kind, Report, Verdict, words::format_count};
 use model::Worker;
 
 /// How urgent a [`Headline`] is.
@@ -45,15 +41,7 @@ impl Headline {
     }
 }
 
-impl Note {
-    /// Whether the note is one of the routine facts that every report may have, and asks for nothing.
-    pub fn is_routine(&self) -> bool {
-        ["room", "proof", "backup", "small", "count", "sites"].contains(&self.label)
-            && self.step.is_none()
-    }
-}
-
-impl SafetyReport {
+impl Report {
     /// The most urgent thing that the verdict says.
     pub fn headline(&self) -> Headline {
         if let Some(headline) = self.unavailability() {
@@ -66,7 +54,7 @@ impl SafetyReport {
                 Headline::new(SafetyLevel::Unknown, "Unknown: not checked yet", meaning)
             }
             Verdict::Reduced { survives } => self.reduced(survives),
-            _ if has_problem(&self.health, Kind::Recovering) => {
+            _ if self.has(Kind::Recovering) => {
                 let meaning = "Objects that are newer than the metadata backup may be missing.";
                 Headline::new(SafetyLevel::Warning, "Restored: finish the recovery", meaning)
             }
@@ -79,27 +67,17 @@ impl SafetyReport {
         }
     }
 
-    /// The notes that need an operator's attention, the most dangerous first.
-    pub fn tasks(&self) -> impl Iterator<Item = &Note> {
-        self.advice.notes.iter().filter(|note| !note.is_routine() && !self.is_setup_note(note))
-    }
-
-    /// The step with which the verdict ends, if there is one.
-    pub fn next_step(&self) -> Option<&str> {
-        Some(self.advice.verdict.split_once(" Next: ")?.1)
-    }
-
     /// The headline if some objects cannot be reached now.
     fn unavailability(&self) -> Option<Headline> {
         let (text, meaning) = if self.health.verdict == (Verdict::Lost { metachunks: 0 }) {
             ("Danger: objects are unreadable", "The key of some encrypted objects is lost.")
         } else if matches!(self.health.verdict, Verdict::Lost { .. }) {
             ("Danger: objects are unreadable", "Too many disks are missing to read some objects.")
-        } else if has_problem(&self.health, Kind::ObjectsLost) {
+        } else if self.has(Kind::ObjectsLost) {
             ("Danger: objects may be lost", "The repair of some objects found too little of them.")
-        } else if self.health.findings.iter().any(reports_outage) {
+        } else if self.findings().any(Finding::is_outage) {
             ("Outage: buckets are unavailable", "Some buckets cannot be read or written.")
-        } else if rollback(&self.warnings).is_some() {
+        } else if self.has(Kind::MetadataRolledBack) {
             (
                 "Danger: objects are missing",
                 "The metadata was rolled back, and lacks later objects.",
@@ -138,8 +116,8 @@ impl SafetyReport {
         let needs_system_disk = self.warnings.iter().any(|warning| {
             matches!(
                 warning,
-                Warning::MetadataCopies { off: true, .. }
-                    | Warning::MetadataCopies { further_disks: ..0, .. }
+                Finding::MetadataCopies { off: true, .. }
+                    | Finding::MetadataCopies { further_disks: ..0, .. }
             )
         });
         let (text, meaning) = match (self.shared_disk(), survives) {
@@ -168,8 +146,7 @@ impl SafetyReport {
                     "Safe: survives {}",
                     format_count(survives.unsigned_abs().into(), "lost disk")
                 );
-                let sleeps =
-                    self.warnings.iter().any(|it| matches!(it, Warning::DisksAsleep { .. }));
+                let sleeps = self.has(Kind::DisksAsleep);
                 let meaning = match self.health.waiting {
                     0 if sleeps => "No damage is known. Sleeping disks were not checked.",
                     0 => "All objects are readable, with no known damage.",
@@ -184,23 +161,22 @@ impl SafetyReport {
     /// `None` if each volume has its own disk, or else whether all are on the same.
     pub fn shared_disk(&self) -> Option<bool> {
         self.warnings.iter().find_map(|warning| match warning {
-            Warning::SharedDisk { all, .. } => Some(*all),
+            Finding::SharedDisk { all, .. } => Some(*all),
             _ => None,
         })
     }
 
     /// Whether repairs are queued, and nothing keeps them from running.
     pub(super) fn is_rebuilding(&self) -> bool {
-        has_problem(&self.health, Kind::RepairsWaiting) && self.can_repair()
+        self.has(Kind::RepairsWaiting) && self.can_repair()
     }
 
     /// Whether nothing keeps repairs from running.
     pub(super) fn can_repair(&self) -> bool {
-        let has = |kind| has_problem(&self.health, kind);
         let is_held = self.health.workers.iter().any(|entry| {
             entry.worker == Worker::Repair
                 && (entry.paused_until.is_some() || entry.trouble.is_some())
         });
-        !(is_held || has(Kind::RepairsPaused) || has(Kind::RepairsWithoutVolume))
+        !(is_held || self.has(Kind::RepairsPaused) || self.has(Kind::RepairsWithoutVolume))
     }
 }

@@ -1,14 +1,11 @@
 //! Reports a host that is down once, instead of each of its volumes and its metadata node.
 
-use super::{Note, note, volume_list};
+use super::{Wording, volume_list};
 use crate::{
-    Finding, Kind, Problem,
-    links::host_name,
-    outage::is_consequence,
-    rules::volume_label,
-    words::{format_duration, format_silent_node},
+    Finding, Kind, Text, finding::text::text, links::host_name,
+    status::released::is_server_stopped, words::format_duration,
 };
-use model::{Administrative, ClusterMap, Liveness, Node, Volume, error_condition::SERVER_STOPPED};
+use model::{Administrative, ClusterMap, Liveness, Node, SERVER_STOPPED, Volume};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A host whose volumes are all down, because their chunk server is silent.
@@ -26,26 +23,27 @@ pub(super) struct DownHost<'a> {
 
 /// The text of each problem, for people. A host that is down has one line for its volumes and its metadata node, and
 /// a replica set without a majority has one for all its hosts.
-pub fn problem_lines(map: &ClusterMap, problems: &[Problem]) -> Vec<String> {
+pub fn problem_lines(map: &ClusterMap, problems: &[Finding], options: &str) -> Vec<String> {
     let hosts = DownHost::all(map, problems);
     let mut reported = BTreeSet::new();
     let mut lines = Vec::new();
-    for Problem { kind, text } in problems.iter().filter(|problem| !is_consequence(problem)) {
-        match hosts.iter().find(|host| host.explains_problem(*kind, text)) {
+    for problem in problems {
+        match hosts.iter().find(|host| host.explains(problem)) {
+            _ if matches!(problem, Finding::NodeSilent { in_outage: true, .. }) => {}
             Some(host) if !host.lacks_majority && reported.insert(host.name) => {
-                lines.push(format!("{}; {}", host.text(None), host.step()));
+                lines.push(format!("{}; {}", host.text(None), host.step().render(options)));
             }
             Some(_) => {}
-            None => lines.push(text.clone()),
+            None => lines.push(problem.line().render(options)),
         }
     }
     lines
 }
 
 impl<'a> DownHost<'a> {
-    pub fn all(map: &'a ClusterMap, problems: &[Problem]) -> Vec<Self> {
+    pub fn all(map: &'a ClusterMap, problems: &[Finding]) -> Vec<Self> {
         // After a restore, the volumes of working hosts are down until they switch to the restored node.
-        if problems.iter().any(|problem| problem.kind == Kind::Recovering) {
+        if problems.iter().any(|problem| problem.kind() == Kind::Recovering) {
             return Vec::new();
         }
         let mut hosts = BTreeMap::<&str, Vec<&Volume>>::new();
@@ -58,7 +56,7 @@ impl<'a> DownHost<'a> {
 
     fn new(
         map: &'a ClusterMap,
-        problems: &[Problem],
+        problems: &[Finding],
         name: &'a str,
         mut volumes: Vec<&'a Volume>,
     ) -> Option<Self> {
@@ -72,28 +70,29 @@ impl<'a> DownHost<'a> {
         if volumes.iter().all(|volume| volume.trouble.is_some() && !is_stopped(volume)) {
             return None;
         }
-        let is_silent = |node: &&Node| {
-            problems.iter().any(|problem| is_about_node(node, problem.kind, &problem.text))
-        };
+        // For each silent node, whether its replica set has no majority.
+        let silent = BTreeMap::from_iter(problems.iter().filter_map(|problem| match problem {
+            Finding::NodeSilent { node, in_outage, .. } => Some((*node, *in_outage)),
+            _ => None,
+        }));
+        let is_silent = |node: &&Node| silent.contains_key(&node.id);
         let nodes = map.nodes.iter().filter(|node| host_name(map, &node.address) == name);
         let (silent_nodes, responding): (Vec<_>, Vec<_>) = nodes.partition(is_silent);
         let is_running = !responding.is_empty();
         if is_running && volumes.len() == 1 {
             return None;
         }
-        let lacks_majority = problems.iter().filter(|it| is_consequence(it)).any(|problem| {
-            silent_nodes.iter().any(|node| is_about_node(node, problem.kind, &problem.text))
-        });
+        let lacks_majority = silent_nodes.iter().any(|node| silent[&node.id]);
         Some(Self { name, volumes, silent_nodes, is_running, lacks_majority })
     }
 
     /// Whether a finding only repeats that the host is down.
     pub fn explains(&self, finding: &Finding) -> bool {
         match finding {
-            Finding::VolumeDown { volume, .. } => {
-                self.explained_volumes().any(|own| own.id == volume.id)
+            Finding::DiskDown { .. } | Finding::VolumeDown { .. } => {
+                self.explained_volumes().any(|own| Some(own.id) == finding.volume())
             }
-            Finding::Problem { problem, text } => self.explains_problem(*problem, text),
+            Finding::NodeSilent { node, .. } => self.silent_nodes.iter().any(|own| own.id == *node),
             _ => false,
         }
     }
@@ -103,18 +102,9 @@ impl<'a> DownHost<'a> {
         self.volumes.iter().copied().filter(|volume| volume.trouble.is_none() || is_stopped(volume))
     }
 
-    fn explains_problem(&self, kind: Kind, text: &str) -> bool {
-        match kind {
-            Kind::VolumeDown => {
-                self.explained_volumes().any(|volume| text.starts_with(&volume_label(volume)))
-            }
-            _ => self.silent_nodes.iter().any(|node| is_about_node(node, kind, text)),
-        }
-    }
-
-    /// `now` is in microseconds since 1970.
-    pub fn note(&self, now: u64) -> Note {
-        note("down", self.text(Some(now)), self.step())
+    /// With `now`, in microseconds since 1970, the text says for how long the host is down.
+    pub fn wording(&self, now: Option<u64>) -> Wording {
+        Wording::new("down", self.text(now)).step(self.step())
     }
 
     fn text(&self, now: Option<u64>) -> String {
@@ -139,30 +129,28 @@ impl<'a> DownHost<'a> {
     }
 
     /// The next step, with at most one command.
-    pub fn short_step(&self) -> String {
+    pub fn short_step(&self) -> Text {
         let name = self.name;
+        let rebuild = text!(Say "run ", Run "host rebuild {name}");
         if self.is_out() {
-            format!("replace host {name}")
+            text!(Say "replace host {name}")
         } else if self.is_stopped() {
-            format!("start the server on {name}")
+            text!(Say "start the server on {name}")
         } else if self.is_running {
-            format!(
-                "check the chunk server and the network of host {name}; if its disks are lost, run \
-                 `cairn host rebuild {name}`"
-            )
+            text!(Say "check the chunk server and the network of host {name}; if its disks are lost, ")
+                + rebuild
         } else {
-            format!("bring back host {name}; if it is lost, run `cairn host rebuild {name}`")
+            text!(Say "bring back host {name}; if it is lost, ") + rebuild
         }
     }
 
-    fn step(&self) -> String {
+    fn step(&self) -> Text {
         let step = self.short_step();
         let will_return = self.is_stopped() && !self.is_out();
         match self.silent_nodes.first() {
-            Some(node) if !will_return => format!(
-                "{step}; once a new machine has joined, run `cairn member replace {}`",
-                node.address
-            ),
+            Some(Node { address, .. }) if !will_return => {
+                step + text!(Say "; once a new machine has joined, run ", Run "member replace {address}")
+            }
             _ => step,
         }
     }
@@ -185,14 +173,10 @@ fn is_server_running(map: &ClusterMap, address: &str) -> bool {
     map.volumes.iter().any(|volume| volume.address == address && is_reported(volume))
 }
 
-fn is_about_node(node: &Node, kind: Kind, text: &str) -> bool {
-    kind == Kind::NodeSilent && text.contains(&format_silent_node(&node.address))
-}
-
 fn is_out(volume: &Volume) -> bool {
     volume.administrative == Administrative::Out
 }
 
 fn is_stopped(volume: &Volume) -> bool {
-    volume.trouble.as_deref() == Some(SERVER_STOPPED)
+    is_server_stopped(volume.trouble.as_deref())
 }

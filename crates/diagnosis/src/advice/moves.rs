@@ -1,7 +1,10 @@
 //! Data that an operator should move or re-encode after adding disks.
 
 use super::volume_arguments;
-use crate::{GoalRequest, Obstacle, Survey, Topic, Warning, goal::goal_flags, words::format_count};
+use crate::{
+    Finding, GoalRequest, Obstacle, Survey, Text, Topic, finding::text::text, goal::goal_flags,
+    words::format_count,
+};
 use model::{Administrative, Liveness, PolicyName, Volume, VolumeId, trial::is_trial};
 use std::collections::BTreeSet;
 
@@ -13,7 +16,7 @@ impl Survey {
         is_trial(volume) && is_leaving && self.load(volume.id).chunks == 0
     }
 
-    pub(crate) fn trial_warning(&self) -> Option<Warning> {
+    pub(crate) fn trial_warning(&self) -> Option<Finding> {
         let is_in_use = |volume: &&Volume| {
             is_trial(volume)
                 && volume.liveness == Liveness::Up
@@ -26,11 +29,11 @@ impl Survey {
         }
         let volumes = Vec::from_iter(in_use.iter().map(|volume| volume.id));
         let remedy = if in_use.iter().all(|it| it.administrative == Administrative::Draining) {
-            "wait until the trial volumes are drained".to_owned()
+            "wait until the trial volumes are drained".into()
         } else {
             self.step_to_drain(&volumes)
         };
-        Some(Warning::TrialVolumes { volumes, remedy })
+        Some(Finding::TrialVolumes { volumes, remedy })
     }
 
     /// The former default policies whose objects cannot survive the loss of a disk, if new objects do.
@@ -52,7 +55,7 @@ impl Survey {
         former.map(|count| count.policy.clone()).collect()
     }
 
-    pub(crate) fn unprotected_warning(&self) -> Option<Warning> {
+    pub(crate) fn unprotected_warning(&self) -> Option<Finding> {
         let policies = Vec::from_iter(self.unprotected_policies());
         if policies.is_empty() {
             return None;
@@ -64,16 +67,16 @@ impl Survey {
             None => "--plan".to_owned(),
         };
         flags.extend(policies.iter().map(|name| format!(" --include {name}")));
-        let remedy = format!("re-encode them with `cairn redundancy set {flags}`");
-        Some(Warning::UnprotectedObjects { policies, remedy })
+        let remedy = text!(Say "re-encode them with ", Run "redundancy set {flags}");
+        Some(Finding::UnprotectedObjects { policies, remedy })
     }
 
-    fn step_to_drain(&self, volumes: &[VolumeId]) -> String {
+    fn step_to_drain(&self, volumes: &[VolumeId]) -> Text {
         let plan = self.drain_plan(volumes);
         let ids = volume_arguments(volumes);
         let step = match &plan.obstacle {
-            None => self.step_to_add_redundancy(volumes).or_else(|| Some(format!(
-                "move the objects off the trial volumes with `cairn volume drain {ids} --wait 1d`"
+            None => self.step_to_add_redundancy(volumes).or_else(|| Some(text!(
+                Say "move the objects off the trial volumes with ", Run "volume drain {ids} --wait 1d"
             ))),
             Some(Obstacle::Volumes { .. } | Obstacle::Disks { .. } | Obstacle::Goal { .. }) => {
                 self.step_to_reencode(volumes)
@@ -82,12 +85,12 @@ impl Survey {
         };
         step.unwrap_or_else(|| {
             let obstacle = crate::advice(Topic::Drain(&plan)).verdict;
-            format!("the trial volumes cannot be drained yet, because {obstacle}")
+            text!(Say "the trial volumes cannot be drained yet, because {obstacle}")
         })
     }
 
     /// A store that began on one volume has no redundancy, and more disks would only be more ways to lose it.
-    fn step_to_add_redundancy(&self, leaving: &[VolumeId]) -> Option<String> {
+    fn step_to_add_redundancy(&self, leaving: &[VolumeId]) -> Option<Text> {
         let default = self.map.policy(&self.map.default_policy).ok()?;
         let staying = self.pool(None).filter(|it| it.takes_chunks() && !leaving.contains(&it.id));
         let has_goal = self.goals().covering(&default.name).is_some();
@@ -99,7 +102,7 @@ impl Survey {
     }
 
     /// The step that makes the objects fit the other volumes, if there is one.
-    fn step_to_reencode(&self, leaving: &[VolumeId]) -> Option<String> {
+    fn step_to_reencode(&self, leaving: &[VolumeId]) -> Option<Text> {
         let without = Vec::from_iter(leaving.iter().map(ToString::to_string));
         let request = GoalRequest { without, ..GoalRequest::default() };
         let request = GoalRequest { force: self.goal_plan(&request).is_err(), ..request };
@@ -110,12 +113,12 @@ impl Survey {
         if plan.locks_block_drain {
             let step = "locked versions need more volumes than are listed: list more disks in \
                         `volumes`, or keep the trial volumes until the locks end";
-            return Some(step.to_owned());
+            return Some(step.into());
         }
         let has_code = self.map.policy(&plan.policy).is_ok_and(|it| it.method == plan.method);
         if plan.previous.is_some() && has_code && request.include.is_empty() {
-            let wait = "wait for the re-encoding with `cairn redundancy show --wait 1d`";
-            return (plan.bytes_to_rewrite > 0).then(|| wait.to_owned());
+            let wait = text!(Say "wait for the re-encoding with ", Run "redundancy show --wait 1d");
+            return (plan.bytes_to_rewrite > 0).then_some(wait);
         }
         let mut flags = goal_flags(&plan.policy, plan.failures, plan.shared_disks);
         flags.extend(request.without.iter().map(|id| format!(" --without {id}")));
@@ -126,14 +129,14 @@ impl Survey {
         };
         let alternative =
             if plan.method.parity() < 2 { "list more disks in `volumes`, or " } else { "" };
-        Some(format!(
-            "{alternative}re-encode the objects for the listed disks, {outcome}, \
-             with `cairn redundancy set --yes {flags}`"
+        Some(text!(
+            Say "{alternative}re-encode the objects for the listed disks, {outcome}, with ",
+            Run "redundancy set --yes {flags}"
         ))
     }
 
     /// Warns of full volumes that a rebalance would relieve.
-    pub(crate) fn rebalance_warning(&self) -> Option<Warning> {
+    pub(crate) fn rebalance_warning(&self) -> Option<Finding> {
         if !self.volumes().any(Volume::is_full) {
             return None;
         }
@@ -151,6 +154,6 @@ impl Survey {
             volume.is_full() && has_surplus(volume) && self.pool(volume.class()).any(can_take_more)
         };
         let volumes = Vec::from_iter(self.volumes().filter(can_be_relieved).map(|it| it.id));
-        (!volumes.is_empty()).then_some(Warning::RebalanceNeeded { volumes })
+        (!volumes.is_empty()).then_some(Finding::RebalanceNeeded { volumes })
     }
 }

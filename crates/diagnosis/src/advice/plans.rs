@@ -19,9 +19,7 @@ pub(super) fn stop(StopVerdict { host, objections }: &StopVerdict) -> Advice {
         Objection::Unreadable => note(
             "reads",
             "Cairn cannot confirm that every object would stay readable".to_owned(),
-            "see `cairn cluster health`; if a redundancy scan is running, --wait waits for \
-             it"
-            .to_owned(),
+            "see `cairn cluster health`; if a redundancy scan is running, wait for it".to_owned(),
         ),
         Objection::Quorum { policy, needed, left } => note(
             "writes",

@@ -2,7 +2,10 @@
 //! module, so they agree.
 
 use super::{volume_arguments, volume_list};
-use crate::{Finding, Problem, Survey, Verdict, goal::goal_flags, problem, words::format_count};
+use crate::{
+    Finding, Kind, Survey, Text, Verdict, finding::text::text, goal::goal_flags,
+    words::format_count,
+};
 use model::{Losses, ReplicationStatus, VolumeId};
 use serde::Serialize;
 use std::collections::BTreeSet;
@@ -87,7 +90,7 @@ impl UnregisteredServer {
         if self.unopened > 0 {
             return format!(
                 "{address} cannot open {} that the restored metadata lacks: mount the disks, or \
-                 delete the paths of dead ones from `volumes` (--volume) and restart it",
+                 delete the paths of dead ones from `volumes` and restart it",
                 format_count(self.unopened.into(), "volume")
             );
         }
@@ -205,8 +208,7 @@ impl Survey {
             return RecoveryStep::CheckReplication;
         }
         // The end of the recovery outdates a census, so a failed repair may be the only sign.
-        let has_failed_repair =
-            self.problems.iter().any(|it| it.kind == problem::Kind::ObjectsLost);
+        let has_failed_repair = self.has(Kind::ObjectsLost);
         if has_failed_repair || matches!(self.health().verdict, Verdict::Lost { .. }) {
             return RecoveryStep::ListLost;
         }
@@ -251,11 +253,15 @@ impl RecoveryStep {
 
     /// What the step is for, without its command.
     pub fn sentence(&self) -> String {
-        match self {
+        self.purpose().to_string()
+    }
+
+    fn purpose(&self) -> Text {
+        Text::from(match self {
             Self::Switch { volumes, nodes } => format!(
                 "wait for the volumes to switch: the cluster at {} still controls {}. That takes \
                  seconds if restored or empty nodes run at those addresses, and otherwise ends once \
-                 most of them have been off for --takeover-after (ten minutes). Only a node that still \
+                 most of them have been off for the time in the setting `takeover_after` (ten minutes). Only a node that still \
                  runs with its old metadata must be stopped, and its directory moved aside",
                 nodes.join(", "),
                 format_count(volumes.len() as u64, "volume")
@@ -269,19 +275,22 @@ impl RecoveryStep {
                 "start the chunk servers with this node's address: no volume has responded yet"
                     .to_owned()
             }
-            Self::StartVolumes { volumes } => format!(
-                "start the chunk servers: there is no response from {}. Only if all their disks are \
-                 dead, mark them out with `cairn volume rebuild {} --no-wait`",
-                volume_list(volumes),
-                volume_arguments(volumes)
-            ),
+            Self::StartVolumes { volumes } => {
+                let names = volume_list(volumes);
+                let ids = volume_arguments(volumes);
+                return text!(
+                    Say "start the chunk servers: there is no response from {names}. Only if all their disks are \
+                         dead, mark them out with ",
+                    Run "volume rebuild {ids} --no-wait"
+                );
+            }
             Self::MarkOut { volumes } => format!(
                 "there is no working disk for {}, although the server runs. Mount each disk that \
                  still works; if all are dead, mark them out, so that their data is rebuilt",
                 volume_list(volumes)
             ),
             Self::PutBack => "put back the objects that the restored metadata lacks. Multipart uploads return only \
-                 if you agree when asked, or add --unknown-completion".to_owned(),
+                 if you agree when asked, or with `cairn recovery put-back --unknown-completion`".to_owned(),
             Self::DropLost { force: false } => "drop the versions whose data is gone".to_owned(),
             Self::DropLost { force: true } => {
                 "bring back the disks of the unread blobs, which the nodes' logs name, or give up the \
@@ -314,50 +323,50 @@ impl RecoveryStep {
                 format_count(*lacking as u64, "more volume")
             ),
             Self::Done => "nothing: the recovery is finished".to_owned(),
-        }
+        })
     }
 
     /// The step's command, without the options of the connection.
     pub fn command(&self) -> Option<String> {
-        let command = match self {
+        Some(format!("cairn {}", self.action()?.commands().next()?))
+    }
+
+    fn action(&self) -> Option<Text> {
+        Some(match self {
             Self::Switch { .. }
             | Self::Register { .. }
             | Self::Search { .. }
-            | Self::StartVolumes { .. } => "cairn recovery show --wait 1h",
+            | Self::StartVolumes { .. } => text!(Run "recovery show --wait 1h"),
             Self::MarkOut { volumes } => {
-                return Some(format!(
-                    "cairn volume rebuild {} --no-wait",
-                    volume_arguments(volumes)
-                ));
+                let ids = volume_arguments(volumes);
+                text!(Run "volume rebuild {ids} --no-wait")
             }
-            Self::PutBack => "cairn recovery put-back",
-            Self::DropLost { force: false } => "cairn recovery drop-lost",
-            Self::DropLost { force: true } => "cairn recovery drop-lost --force",
-            Self::Finish { unread: 0, locked: 0 } => "cairn recovery finish",
-            Self::Finish { .. } => "cairn recovery finish --force",
-            Self::CheckReplication => "cairn cluster health",
-            Self::ListLost => "cairn cluster lost",
-            Self::AddMembers => "cairn token --role meta",
-            Self::ConfirmGoal { flags } => return Some(format!("cairn redundancy set {flags}")),
-            Self::AddDisks { .. } => "cairn cluster status",
+            Self::PutBack => text!(Run "recovery put-back"),
+            Self::DropLost { force: false } => text!(Run "recovery drop-lost"),
+            Self::DropLost { force: true } => text!(Run "recovery drop-lost --force"),
+            Self::Finish { unread: 0, locked: 0 } => text!(Run "recovery finish"),
+            Self::Finish { .. } => text!(Run "recovery finish --force"),
+            Self::CheckReplication => text!(Run "cluster health"),
+            Self::ListLost => text!(Run "cluster lost"),
+            Self::AddMembers => text!(Run "token --role meta"),
+            Self::ConfirmGoal { flags } => text!(Run "redundancy set {flags}"),
+            Self::AddDisks { .. } => text!(Run "cluster status"),
             Self::Done => return None,
-        };
-        Some(command.to_owned())
+        })
+    }
+
+    /// Whether the step's command is one of `cairn recovery`, which also work with the cluster secret.
+    pub fn has_recovery_command(&self) -> bool {
+        self.is_wait()
+            || matches!(self, Self::PutBack | Self::DropLost { .. } | Self::Finish { .. })
     }
 
     /// The sentence and the command.
-    pub fn text(&self) -> String {
-        match self.command() {
-            Some(command) if self.is_wait() => {
-                format!("{}; `{command}` waits", self.sentence())
-            }
-            Some(command) => format!("{}: `{command}`", self.sentence()),
-            None => self.sentence(),
+    pub fn text(&self) -> Text {
+        match self.action() {
+            Some(action) if self.is_wait() => self.purpose() + "; " + action + " waits",
+            Some(action) => self.purpose() + ": " + action,
+            None => self.purpose(),
         }
     }
-}
-
-/// The problem of an unfinished recovery, with its next step if that is known.
-pub fn recovery_problem(step: Option<&RecoveryStep>) -> Problem {
-    problem::recovering(step.map(RecoveryStep::text))
 }

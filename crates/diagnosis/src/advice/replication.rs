@@ -1,7 +1,11 @@
 //! Renders the state of replication as text.
 
-use super::{Note, note};
-use crate::words::{format_count, format_duration};
+use super::{Note, Wording, note};
+use crate::{
+    Text,
+    finding::text::text,
+    words::{format_count, format_duration},
+};
 use model::{
     AccountName, ContainerName, FailureReason, PauseReason, ReplicationFailure, ReplicationStatus,
     text::shell_word,
@@ -16,84 +20,85 @@ const MAX_NOTES: usize = 10;
 pub(super) struct Route<'a>(pub &'a AccountName, pub &'a ContainerName, pub &'a str);
 
 impl Route<'_> {
-    fn note(&self, text: &str, step: String) -> Note {
+    fn wording(&self, text: &str, step: Text) -> Wording {
         let Self(account, bucket, target) = self;
-        note(LABEL, format!("replication of {account}/{bucket} to {target} {text}"), step)
+        Wording::new(LABEL, format!("replication of {account}/{bucket} to {target} {text}"))
+            .step(step)
+            .short(text!(Say "check ", See "replication status"))
     }
 
-    fn command(&self, action: &str, flags: &str) -> String {
-        let account = shell_word(self.0.as_str());
-        let bucket = shell_word(self.1.as_str());
-        format!("`cairn replication {action} {bucket} -a {account}{flags}`")
+    /// The arguments that select the bucket.
+    fn bucket(&self) -> String {
+        format!("{} -a {}", shell_word(self.1.as_str()), shell_word(self.0.as_str()))
     }
 
     fn is_of_account(&self) -> bool {
         self.2.split('/').next().and_then(model::sites::account_remote).is_some()
     }
 
-    pub fn behind(&self, lag_seconds: u64, queued: u64) -> Note {
+    pub fn behind(&self, lag_seconds: u64, queued: u64) -> Wording {
+        let bucket = self.bucket();
+        let step = text!(
+            Say "if ", See "replication status {bucket}", Say " shows no progress, check the gateways and the target"
+        );
         let (lag, queued) = (format_duration(lag_seconds), format_count(queued, "object"));
-        let status = self.command("status", "");
-        let step = format!("if {status} shows no progress, check the gateways and the target");
-        self.note(&format!("is {lag} behind, with {queued} queued"), step)
+        self.wording(&format!("is {lag} behind, with {queued} queued"), step)
     }
 
-    pub fn failed(&self, error: Option<&ReplicationFailure>, failed: u64) -> Note {
-        match error {
-            Some(error) => {
-                let step = match error.reason {
-                    FailureReason::Other => format!(
-                        "{} tries again now; if that fails too, {}",
-                        self.command("resume", ""),
-                        remedy(error.reason)
-                    ),
-                    FailureReason::UnknownRemote if !self.is_of_account() => format!(
-                        "{}; if the account must not use that remote, run {}",
-                        remedy(error.reason),
-                        self.command("stop", " --discard")
-                    ),
-                    reason => remedy(reason).to_owned(),
-                };
-                self.note(&format!("fails: {}", error.message), step)
+    pub fn failed(&self, error: Option<&ReplicationFailure>, failed: u64) -> Wording {
+        let bucket = self.bucket();
+        let Some(error) = error else {
+            let step = text!(See "replication status {bucket} --names", Say " lists the causes");
+            return self.wording(&format!("fails for {}", format_count(failed, "object")), step);
+        };
+        let remedy = remedy(error.reason);
+        let step = match error.reason {
+            FailureReason::Other => {
+                text!(Run "replication resume {bucket}", Say " tries again now; if that fails too, {remedy}")
             }
-            None => self.note(
-                &format!("fails for {}", format_count(failed, "object")),
-                format!("{} lists the causes", self.command("status", " --names")),
+            FailureReason::UnknownRemote if !self.is_of_account() => text!(
+                Say "{remedy}; if the account must not use that remote, run ",
+                Run "replication stop {bucket} --discard"
             ),
-        }
+            _ => remedy.into(),
+        };
+        self.wording(&format!("fails: {}", error.message), step)
     }
 
-    pub fn paused(&self, reason: PauseReason) -> Note {
-        let choose_a_side = format!(
-            "to keep the target's data, fail over to a mirror, or download from a copy; to overwrite that data, run {}",
-            self.command("resume", " --discard")
+    pub fn paused(&self, reason: PauseReason) -> Wording {
+        let bucket = self.bucket();
+        let choose_a_side = text!(
+            Say "to keep the target's data, fail over to a mirror, or download from a copy; to overwrite that \
+                 data, run ",
+            Run "replication resume {bucket} --discard"
         );
         let (cause, step) = match reason {
             PauseReason::SourceRestored => {
                 ("this cluster was restored, so the target may have newer data", choose_a_side)
             }
             PauseReason::Diverged => (
-                "the target has data that this bucket lacks, as after a rollback of its disks",
+                "the target may have data that this bucket lacks, as after a rollback of its disks",
                 choose_a_side,
             ),
-            PauseReason::Promoted if self.is_of_account() => (
-                "the target was promoted",
-                format!("see `cairn replication status --all -a {}`", shell_word(self.0.as_str())),
-            ),
+            PauseReason::Promoted if self.is_of_account() => {
+                ("the target was promoted", account_status_step(self.0))
+            }
             PauseReason::Promoted => (
                 "the target was promoted",
-                format!(
-                    "send the writers to the target, then fail back with {}",
-                    self.command("accept", " --user USER")
+                text!(
+                    Say "send the writers to the target, then fail back with ",
+                    Run "replication accept {bucket} --user USER --save",
+                    Say ", which first saves what the target may lack, and at the target with ",
+                    See "replication start BUCKET -a ACCOUNT --to REMOTE"
                 ),
             ),
             PauseReason::OtherSource => (
                 "the target is the replica of another source",
-                "choose another target, or promote this one and replicate from it".to_owned(),
+                "choose another target, or promote this one and replicate from it".into(),
             ),
-            _ => ("its removal is incomplete", format!("run {}", self.command("stop", ""))),
+            _ => ("its removal is incomplete", text!(Say "run ", Run "replication stop {bucket}")),
         };
-        self.note(&format!("is paused: {cause}"), step)
+        self.wording(&format!("is paused: {cause}"), step)
     }
 }
 
@@ -121,21 +126,29 @@ fn remedy(reason: FailureReason) -> &'static str {
 /// The notes about a source's fence, and about the settings that its replica lacks.
 pub fn of_sites(status: &ReplicationStatus, target: &str) -> Vec<Note> {
     let route = Route(&status.account, &status.container, target);
+    let bucket = route.bucket();
     let mut notes = Vec::new();
     if status.fenced && !route.is_of_account() {
-        let step = format!("to take writes at both sites, run {}", route.command("unfence", ""));
-        notes.push(route.note("is fenced: this bucket takes no writes", step));
+        let step =
+            text!(Say "to take writes at both sites, run ", Run "replication unfence {bucket}");
+        notes.push(route.wording("is fenced: this bucket takes no writes", step).note(""));
     }
     for warning in &status.warnings {
-        let step = format!("after a change at the target, run {}", route.command("resume", ""));
-        notes.push(route.note(&format!("warns: {warning}"), step));
+        let step =
+            text!(Say "after a change at the target, run ", Run "replication resume {bucket}");
+        notes.push(route.wording(&format!("warns: {warning}"), step).note(""));
     }
     notes
 }
 
-pub fn account_failed(account: &AccountName, problem: &str) -> Note {
-    let step = format!("see `cairn replication status --all -a {}`", shell_word(account.as_str()));
-    note(LABEL, format!("account {account} is not mirrored whole: {problem}"), step)
+pub fn account_failed(account: &AccountName, problem: &str) -> Wording {
+    Wording::new(LABEL, format!("account {account} is not mirrored whole: {problem}"))
+        .step(account_status_step(account))
+}
+
+fn account_status_step(account: &AccountName) -> Text {
+    let account = shell_word(account.as_str());
+    text!(Say "see ", See "replication status --all -a {account}")
 }
 
 pub fn worker_paused() -> Note {
@@ -163,7 +176,7 @@ pub fn shortened(mut notes: Vec<Note>) -> Vec<Note> {
 }
 
 /// The line about all replicated buckets, if there are any.
-pub(super) fn summary(sources: &[ReplicationStatus]) -> Option<Note> {
+pub fn summary(sources: &[ReplicationStatus]) -> Option<Note> {
     let lag = format_duration(sources.iter().map(ReplicationStatus::lag).max()? / 1_000_000);
     let buckets = format_count(sources.len() as u64, "bucket");
     let unknown = match sources.iter().filter(|source| source.complete_up_to.is_none()).count() {

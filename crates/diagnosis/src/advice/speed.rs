@@ -2,7 +2,7 @@
 
 use super::{Advice, Note, note, volume_label};
 use crate::{
-    SpeedCause, Survey, Warning,
+    Finding, SpeedCause, Survey,
     speed::{clients::across_accounts, find_causes, is_idle, percent},
     words::{disks::disk_label, format_bytes, format_count, format_duration},
 };
@@ -26,7 +26,7 @@ pub struct SpeedReport {
 
 impl SpeedReport {
     /// Judges recent requests. `warnings` are those about links and slow hosts.
-    pub fn new(activity: &Activity, survey: Option<&Survey>, warnings: &[Warning]) -> Self {
+    pub fn new(activity: &Activity, survey: Option<&Survey>, warnings: &[Finding]) -> Self {
         Self::with_busy_daemons(activity, survey, warnings, &[])
     }
 
@@ -34,7 +34,7 @@ impl SpeedReport {
     pub fn with_busy_daemons(
         activity: &Activity,
         survey: Option<&Survey>,
-        warnings: &[Warning],
+        warnings: &[Finding],
         busy_daemons: &[&str],
     ) -> Self {
         let is_idle = is_idle(activity);
@@ -137,7 +137,7 @@ fn cause_note(cause: &SpeedCause) -> Note {
             "run `cairn cluster status`, and start or restart that node".to_owned(),
         ),
         &SpeedCause::SlowSyncs { ref host, millis, peer_millis } => {
-            Warning::SyncsSlow { host: host.clone(), millis, peer_millis }.note()
+            Finding::SyncsSlow { host: host.clone(), millis, peer_millis }.note()
         }
         SpeedCause::ExhaustedProcessors { hosts } => note(
             "processors",

@@ -1,16 +1,11 @@
 //! Explains why objects would be unreadable without a host.
 
 use super::{Advice, Note, Topic, advice, note, volume_list};
-use crate::{Finding, Health, Objection, StopVerdict, Survey, Warning};
+use crate::{Finding, Health, Objection, StopVerdict, Survey};
 
 impl Survey {
-    /// Renders a verdict of [`Self::may_stop`], adding the causes that only the survey knows.
-    pub fn stop_advice(&self, verdict: &StopVerdict) -> Advice {
-        self.stop_advice_with(verdict, &[])
-    }
-
-    /// The same for [`Self::may_stop_with`].
-    pub fn stop_advice_with(&self, verdict: &StopVerdict, warnings: &[Warning]) -> Advice {
+    /// Renders a verdict of [`Self::may_stop_with`], adding the causes that only the survey knows.
+    pub fn stop_advice_with(&self, verdict: &StopVerdict, warnings: &[Finding]) -> Advice {
         let mut rendered = advice(Topic::Stop(verdict));
         if let Some(index) =
             verdict.objections.iter().position(|objection| *objection == Objection::Unreadable)
@@ -18,7 +13,7 @@ impl Survey {
             let links = self.broken_links_without(&verdict.host, warnings);
             let causes = match links.is_empty() {
                 true => self.causes(&self.health()),
-                false => links.iter().map(Warning::note).collect(),
+                false => links.iter().map(Finding::note).collect(),
             };
             if !causes.is_empty() {
                 rendered.notes.splice(index..=index, causes);
@@ -57,7 +52,7 @@ impl Survey {
             add(text, "`cairn cluster health` shows why, and what to do");
         }
         if self.partitions.values().any(|report| report.queued.is_some()) {
-            add("lost chunks are waiting for repair".to_owned(), "--wait waits for the repairs");
+            add("lost chunks are waiting for repair".to_owned(), "wait for the repairs");
         }
         for row in health.policies.iter().filter(|policy| policy.at_best == 0) {
             let text = format!("policy {} has no redundancy", row.policy);
@@ -69,9 +64,8 @@ impl Survey {
         let crowded =
             health.findings.iter().filter(|finding| matches!(finding, Finding::Crowded { .. }));
         let mut warnings = self.warnings(health);
-        warnings.retain(|warning| matches!(warning, Warning::HostNeeded { .. }));
-        let notes = crowded.filter_map(|finding| super::findings::note_of(finding, health));
-        for cause in notes.chain(warnings.iter().map(Warning::note)) {
+        warnings.retain(|warning| matches!(warning, Finding::HostNeeded { .. }));
+        for cause in crowded.chain(&warnings).map(Finding::note) {
             add(cause.text, &cause.step.unwrap_or_default());
         }
         if causes.is_empty() && health.exact {

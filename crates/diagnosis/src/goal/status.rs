@@ -6,7 +6,8 @@ use super::{
     implies,
 };
 use crate::{
-    Kind, Survey, Warning,
+    Finding, Kind, Survey,
+    finding::text::text,
     words::{format_bytes, format_method},
 };
 use model::{
@@ -64,7 +65,7 @@ pub struct GoalStatus {
     /// The time that the remaining data needs at the rate limit.
     pub seconds: Option<u64>,
     /// The warnings that concern this goal.
-    pub warnings: Vec<Warning>,
+    pub warnings: Vec<Finding>,
 }
 
 impl Survey {
@@ -81,11 +82,11 @@ impl Survey {
         let (count, hardware) =
             (self.goal_count(self.stored(), goal, method, class), self.hardware(class, &[]));
         // Restored chunk maps may name chunks that are gone, and a repair can find a loss that no chunk map shows.
-        let is_in_doubt = |kind| matches!(kind, Kind::Recovering | Kind::ObjectsLost);
+        let is_in_doubt = self.has(Kind::Recovering) || self.has(Kind::ObjectsLost);
         let exact = self.is_exact()
             && goal.epoch <= self.map.epoch
             && self.partitions.values().all(|report| report.proves_goals(self.map.epoch))
-            && !self.problems.iter().any(|problem| is_in_doubt(problem.kind));
+            && !is_in_doubt;
         let keeps_majority = failures.hosts == 0 || hardware.keeps_majority(failures.hosts);
         // `count` is in volumes, and older chunks may still be together on one disk.
         let on_real_disks = hardware.fits_despite_sharing(failures, method);
@@ -97,7 +98,7 @@ impl Survey {
         let survives = count.below_bytes == 0 && (!on_real_disks || counts.all(is_spread));
         let met = exact && keeps_majority && survives;
 
-        let below = (count.below_bytes > 0).then(|| Warning::BelowGoal {
+        let below = (count.below_bytes > 0).then(|| Finding::BelowGoal {
             policy: policy.clone(),
             failures,
             bytes: count.below_bytes,
@@ -105,13 +106,15 @@ impl Survey {
         });
         let stuck = match goals.is_dormant(goal) {
             _ if count.rewrite_bytes == 0 => None,
-            true => Some(Warning::ReencodeStuck {
-                reason: format!("the goal of {policy} comes from a backup, and may be outdated"),
-                remedy: format!(
-                    "confirm it with `cairn redundancy set {}`, or set another",
-                    goal_flags(&policy, failures, hardware.shares_disks())
-                ),
-            }),
+            true => {
+                let flags = goal_flags(&policy, failures, hardware.shares_disks());
+                Some(Finding::ReencodeStuck {
+                    reason: format!(
+                        "the goal of {policy} comes from a backup, and may be outdated"
+                    ),
+                    remedy: text!(Say "confirm it with ", Run "redundancy set {flags}", Say ", or set another"),
+                })
+            }
             false => self.reencode_stuck(),
         };
         let fit = if on_real_disks { Vec::new() } else { fit_warnings(&hardware, goal, method) };
@@ -144,7 +147,7 @@ impl Survey {
     }
 
     /// The warnings about all goals and transitions.
-    pub(crate) fn goal_warnings(&self) -> Vec<Warning> {
+    pub(crate) fn goal_warnings(&self) -> Vec<Finding> {
         let of_goals = self.goal_statuses().into_iter().flat_map(|status| status.warnings);
         let mut warnings = Vec::new();
         for warning in of_goals.chain(self.reencode_stuck()).chain(self.first_goal()) {
@@ -159,23 +162,26 @@ impl Survey {
         self.partitions.values().map(|report| report.reencode.stuck_bytes).sum()
     }
 
-    fn reencode_stuck(&self) -> Option<Warning> {
+    fn reencode_stuck(&self) -> Option<Finding> {
         const RETRIES: &str = "Cairn continues by itself once the cause is gone";
         let reports = || self.partitions.values().map(|report| &report.reencode);
         let (reason, remedy) = if self.settings.pause(Worker::Reencode, self.time).is_some() {
-            ("its worker is paused".to_owned(), "`cairn worker set reencode --resume` resumes it")
+            (
+                "its worker is paused".to_owned(),
+                text!(Run "worker set reencode --resume", Say " resumes it"),
+            )
         } else if let Some(why) = reports().find_map(|report| report.stuck_reason.as_ref()) {
-            (format!("it skips {}: {why}", format_bytes(self.stuck_bytes())), RETRIES)
+            (format!("it skips {}: {why}", format_bytes(self.stuck_bytes())), RETRIES.into())
         } else if let Some(why) = reports().find_map(|report| report.trouble.clone()) {
-            (why, "see the logs of the metadata nodes")
+            (why, "see the logs of the metadata nodes".into())
         } else {
-            (reports().find_map(|report| report.waiting.clone())?, RETRIES)
+            (reports().find_map(|report| report.waiting.clone())?, RETRIES.into())
         };
-        Some(Warning::ReencodeStuck { reason, remedy: remedy.to_owned() })
+        Some(Finding::ReencodeStuck { reason, remedy })
     }
 
     /// Suggests a goal to a cluster that has none and has outgrown its default policy.
-    fn first_goal(&self) -> Option<Warning> {
+    fn first_goal(&self) -> Option<Finding> {
         let goals = Some(self.goals()).filter(|goals| goals.goals.is_empty())?;
         let (goal, default) = self.draft_goal(&GoalRequest::default(), &goals).ok()?;
         let class = self.map.classes.get(&default.name);
@@ -192,12 +198,12 @@ impl Survey {
         }
         let failures = hardware.recommend(&goal, default.method)?;
         implies(failures, expected)
-            .then_some(Warning::StrongerGoal { policy: goal.policy, failures })
+            .then_some(Finding::StrongerGoal { policy: goal.policy, failures })
     }
 }
 
 /// Warns if the hardware no longer suffices for a goal and its code, or allows a better one.
-fn fit_warnings(hardware: &Hardware<'_>, goal: &Goal, method: Method) -> Vec<Warning> {
+fn fit_warnings(hardware: &Hardware<'_>, goal: &Goal, method: Method) -> Vec<Finding> {
     let (policy, failures) = (|| goal.policy.clone(), goal.failures);
     let current =
         hardware.assess(failures, method).filter(|_| hardware.missing_voters(failures).is_none());
@@ -207,7 +213,7 @@ fn fit_warnings(hardware: &Hardware<'_>, goal: &Goal, method: Method) -> Vec<War
             .err()
             .unwrap_or_else(|| format!("more disks for its code, {}", format_method(method)));
         let possible = hardware.nearest(goal, method);
-        return vec![Warning::GoalUnreachable { policy: policy(), failures, missing, possible }];
+        return vec![Finding::GoalUnreachable { policy: policy(), failures, missing, possible }];
     };
     // Trial volumes are about to be drained, and a code that counts on them would block that.
     if hardware.volumes.iter().any(|volume| is_trial(volume)) {
@@ -215,12 +221,12 @@ fn fit_warnings(hardware: &Hardware<'_>, goal: &Goal, method: Method) -> Vec<War
     }
     let cheaper = best.ok().filter(|best| is_cheaper(best, &current)).map(|best| {
         let (usable, usable_now) = (best.usable, current.usable);
-        Warning::CheaperCode { policy: policy(), failures, method: best.method, usable, usable_now }
+        Finding::CheaperCode { policy: policy(), failures, method: best.method, usable, usable_now }
     });
     let stronger = hardware.recommend(goal, method).filter(|other| {
         let is_real = other.hosts > failures.hosts || !hardware.shares_disks();
         is_real && *other != failures && implies(*other, failures)
     });
-    let stronger = stronger.map(|failures| Warning::StrongerGoal { policy: policy(), failures });
+    let stronger = stronger.map(|failures| Finding::StrongerGoal { policy: policy(), failures });
     stronger.into_iter().chain(cheaper).collect()
 }

@@ -1,18 +1,9 @@
 //! A cluster whose directory has no leader. Nobody can log in then, so only the nodes' readiness checks tell why.
 
 use super::{RestoreAdvice, ServerPaths, servers::Servers, short_list};
-use crate::rules::NO_VOLUMES;
+use crate::status::released::{EMPTY_NODE, is_for_lack_of_majority, warns_of_no_volumes};
 use model::MAX_VOTERS;
 use std::collections::BTreeMap;
-
-/// The reason of a node that has never held metadata of a cluster.
-pub const EMPTY_NODE: &str = "this metadata node is empty, and waits to join or form a cluster";
-
-/// The reason of a node that waits for its peers at its start.
-pub const NOT_ADMITTED: &str = "the other metadata nodes have not admitted this one yet";
-
-/// The reason of a leader without followers.
-pub const NO_MAJORITY: &str = "it cannot reach a majority of the metadata nodes";
 
 /// The result of the readiness check at a metadata node's address.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -186,7 +177,7 @@ pub fn of_cluster(
 /// The same for a cluster that rejects the user's key. Metadata nodes that all start with empty directories create a new
 /// cluster, which knows no user and accepts no old volume. `None` if the cluster has volumes.
 pub fn of_new_cluster(nodes: &[(String, Readiness)]) -> Option<String> {
-    let has_no_volumes = |(_, readiness): &(String, Readiness)| matches!(readiness, Readiness::Ready(warnings) if warnings.contains(NO_VOLUMES));
+    let has_no_volumes = |(_, readiness): &(String, Readiness)| matches!(readiness, Readiness::Ready(body) if warns_of_no_volumes(body));
     nodes.iter().any(has_no_volumes).then(|| {
         format!(
             "the cluster has no volumes. If its metadata nodes have lost their directories, they \
@@ -194,8 +185,4 @@ pub fn of_new_cluster(nodes: &[(String, Readiness)]) -> Option<String> {
             RestoreAdvice::default().restore_step()
         )
     })
-}
-
-fn is_for_lack_of_majority(reason: &str) -> bool {
-    [NOT_ADMITTED, NO_MAJORITY].contains(&reason) || reason.ends_with("no leader")
 }

@@ -1,32 +1,17 @@
 //! A replica set that has no majority, while the directory has a leader.
 
 use super::{RestoreAdvice, short_list};
-use crate::{
-    Kind, Problem,
-    words::{SILENT_MEMBER, format_count, format_silent_node},
-};
-use model::{ClusterMap, MemberReport, NodeId, PartitionId, SetReport, SetsReport};
+use crate::{Finding, status::released::is_silent_member, words::format_count};
+use model::{ClusterMap, MemberReport, NodeId, PartitionId, SetId, SetReport, SetsReport};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Ends the problem of each silent node of such a set.
-const WITHOUT_MAJORITY: &str = ", and its replica set has no majority";
-
 /// A replica set that has no majority.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SetOutage {
     /// The partitions that it holds.
     pub partitions: BTreeSet<PartitionId>,
     pub(crate) members: BTreeSet<NodeId>,
     advice: RestoreAdvice,
-}
-
-/// What the cluster map does not say about the replica sets.
-#[derive(Debug, Clone, Default)]
-pub struct SetNames {
-    /// Empty if the report could not be fetched.
-    pub sets: SetsReport,
-    /// Some buckets of each partition, as `ACCOUNT/BUCKET`.
-    pub buckets: BTreeMap<PartitionId, Vec<String>>,
 }
 
 impl SetOutage {
@@ -59,30 +44,12 @@ impl SetOutage {
     }
 
     /// The outages that these problems report.
-    pub fn all(map: &ClusterMap, problems: &[Problem]) -> Vec<Self> {
-        let silent_problems = || problems.iter().filter(|it| it.kind == Kind::NodeSilent);
-        if !silent_problems().any(is_consequence) {
-            return Vec::new();
-        }
-        let silent = map.nodes.iter().filter(|node| {
-            let name = format!("metadata node {} ", node.address);
-            silent_problems().any(|problem| problem.text.starts_with(&name))
+    pub fn all(problems: &[Finding]) -> Vec<Self> {
+        let outages = problems.iter().filter_map(|problem| match problem {
+            Finding::SetWithoutMajority { outage, .. } => Some(outage.clone()),
+            _ => None,
         });
-        Self::without(map, &silent.map(|node| node.id).collect())
-    }
-
-    /// Adds the sets' numbers and buckets to the problems that report outages.
-    pub fn add_names(map: &ClusterMap, problems: &mut [Problem], names: &SetNames) {
-        let outages = Self::all(map, problems);
-        let unnamed = problems.iter_mut().filter(|problem| Self::is_reported_by(problem));
-        for (problem, outage) in unnamed.zip(outages) {
-            *problem = outage.problem(names);
-        }
-    }
-
-    /// Whether a problem reports an outage.
-    pub fn is_reported_by(problem: &Problem) -> bool {
-        problem.kind == Kind::NoLeader && problem.text.contains(" has no majority")
+        outages.collect()
     }
 
     /// The steps for a set without a majority, from the report on the nodes of all sets.
@@ -93,33 +60,39 @@ impl SetOutage {
         let voters = nodes.into_iter().filter(|node| node.votes).map(|node| SetNode {
             address: &node.member.address,
             is_member: is_member(node.member.id),
-            is_working: node.trouble.as_deref() != Some(SILENT_MEMBER),
+            is_working: !is_silent_member(node.trouble.as_deref()),
         });
         advice_for(voters.collect()).text()
     }
 
-    pub(crate) fn problem(&self, names: &SetNames) -> Problem {
+    /// The set's number, if the report has it.
+    pub(crate) fn set_in(&self, report: &SetsReport) -> Option<SetId> {
         let is_this_set = |set: &&SetReport| {
             set.nodes.iter().any(|node| self.members.contains(&node.member.id))
                 && set.partitions.iter().any(|id| self.partitions.contains(id))
         };
-        let set = match names.sets.sets.iter().find(is_this_set) {
-            Some(set) => format!("replica set {}", set.set),
-            None => "a replica set".to_owned(),
-        };
-        let buckets = self.partitions.iter().filter_map(|id| names.buckets.get(id)).flatten();
+        report.sets.iter().find(is_this_set).map(|set| set.set)
+    }
+
+    /// The buckets of its partitions, sorted.
+    pub(crate) fn buckets_in(&self, all: &BTreeMap<PartitionId, Vec<String>>) -> Vec<String> {
+        let buckets = self.partitions.iter().filter_map(|id| all.get(id)).flatten();
         let mut buckets = Vec::from_iter(buckets.cloned());
         buckets.sort();
-        let examples = match buckets.is_empty() {
-            true => String::new(),
-            false => format!(", among them {}", short_list(&buckets)),
+        buckets
+    }
+
+    pub(crate) fn text(&self, set: Option<SetId>, buckets: &[String]) -> String {
+        let set = set.map_or("a replica set".to_owned(), |set| format!("replica set {set}"));
+        let examples = match buckets {
+            [] => String::new(),
+            _ => format!(", among them {}", short_list(buckets)),
         };
-        let text = format!(
+        format!(
             "{set} has no majority, so the buckets in its {} cannot be read or written{examples}; {}",
             format_count(self.partitions.len() as u64, "partition"),
             self.advice.text()
-        );
-        Problem { kind: Kind::NoLeader, text }
+        )
     }
 
     /// The next step, without a command.
@@ -149,14 +122,4 @@ fn advice_for(mut nodes: Vec<SetNode<'_>>) -> RestoreAdvice {
         }
     }
     advice
-}
-
-/// The problem of a silent node that cannot be replaced, because its set has no majority.
-pub(crate) fn silent_member_text(address: &str) -> String {
-    format_silent_node(address) + WITHOUT_MAJORITY
-}
-
-/// Whether a problem only repeats a part of an outage.
-pub(crate) fn is_consequence(problem: &Problem) -> bool {
-    problem.kind == Kind::NodeSilent && problem.text.ends_with(WITHOUT_MAJORITY)
 }

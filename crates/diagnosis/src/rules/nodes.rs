@@ -1,39 +1,36 @@
 //! What a working metadata node is. Status, the verdict and "may stop" share this definition.
 
-use super::stall::STALLED;
-use crate::{DiskStatus, Kind, NodeStatus, Problem};
-use model::ClusterMap;
+use crate::{DiskStatus, Finding, NodeStatus, status::released::is_stall};
+use model::{ClusterMap, NodeId};
 
 /// The problems of a node that responds.
-pub(crate) fn problems(map: &ClusterMap, node: &NodeStatus) -> Vec<Problem> {
-    let name = || {
-        let address = map.node(node.id).map_or("", |node| &node.address);
-        format!("metadata node {} ({address})", node.id)
-    };
+pub(crate) fn problems(map: &ClusterMap, status: &NodeStatus) -> Vec<Finding> {
+    let node = status.id;
+    let address = || address_of(map, node);
     let mut problems = Vec::new();
-    if let Some(why) = &node.trouble {
-        let text = format!("{} is not ready: {why}", name());
-        let kind = if why.contains(STALLED) { Kind::NodeStalled } else { Kind::NodeNotReady };
-        problems.push(Problem { kind, text });
+    if let Some(why) = status.trouble.clone() {
+        problems.push(match is_stall(&why) {
+            true => Finding::NodeStalled { node, address: address(), why },
+            false => Finding::NodeNotReady { node, address: address(), why },
+        });
     }
-    let Some(disk) = node.disk else { return problems };
+    let Some(disk) = status.disk else { return problems };
     if disk.hangs {
-        let text = format!(
-            "the disk of {} hangs: a write to the node's log has not completed, and the node accepts \
-             no changes until the disk responds",
-            name()
-        );
-        problems.push(Problem { kind: Kind::NodeDiskHangs, text });
+        problems.push(Finding::NodeDiskHangs { node, address: address() });
     }
     if disk.low {
-        let why = shortage(disk);
-        let text = format!("the disk of {} is nearly full: {why}; free some space on it", name());
-        problems.push(Problem { kind: Kind::NodeDiskLow, text });
+        problems.push(Finding::NodeDiskLow { node, address: address(), disk });
     }
     problems
 }
 
-fn shortage(disk: DiskStatus) -> String {
+/// Empty for a node that is no member.
+pub(super) fn address_of(map: &ClusterMap, node: NodeId) -> String {
+    map.node(node).map(|node| node.address.clone()).unwrap_or_default()
+}
+
+/// What a low disk lacks.
+pub(crate) fn shortage(disk: DiskStatus) -> String {
     let resume = DiskStatus::resumes_at(disk.reserve);
     let [free_mib, reserve, resume_mib] =
         [disk.free, disk.reserve, resume].map(|bytes| bytes >> 20);

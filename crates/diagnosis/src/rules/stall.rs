@@ -1,5 +1,6 @@
 //! The rule that finds a stall of any cause: work waits, and none of it completes.
 
+use crate::status::released::STALLED;
 use model::PartitionId;
 use std::time::Duration;
 
@@ -8,9 +9,6 @@ pub const STALL_SECONDS: u32 = 35;
 
 /// Callers time out, and try again a little later. So work counts as waiting until none was seen for this long.
 const RETRY_SECONDS: u32 = 10;
-
-/// Identifies a stall in a node's trouble, which nodes send as text.
-pub(super) const STALLED: &str = "its work is stalled";
 
 /// Watches one kind of work. It counts checks rather than seconds, so a pause of the whole process is no stall.
 #[derive(Debug, Default)]

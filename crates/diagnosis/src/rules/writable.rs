@@ -2,7 +2,9 @@
 
 use super::unwritable_reason;
 use crate::{
-    Survey, leaders,
+    Survey, Text,
+    finding::text::text,
+    leaders,
     words::{format_bytes, format_count},
 };
 use model::{
@@ -61,22 +63,28 @@ pub fn unwritable_after_lock(survey: &Survey, ids: &[VolumeId]) -> Option<String
         .find_map(|name| unwritable_policy(&after, &goals, name))
 }
 
-/// The words that precede a policy of buckets in a problem, and the remedy that needs no volume.
-pub(super) fn role_and_remedy(policy: &PolicyName, uses: &[PolicyUse]) -> (String, String) {
-    let uses = Vec::from_iter(uses.iter().filter(|it| it.policy == *policy));
-    let Some(first) = uses.first() else {
-        let remedy = "choose another with `cairn bucket set BUCKET -a ACCOUNT --policy POLICY`";
-        return ("a bucket's policy".to_owned(), remedy.to_owned());
+/// The text of [`crate::Finding::PolicyUnwritable`], with the remedy that needs no volume.
+pub(crate) fn unwritable_text(uses: Option<&[PolicyUse]>, is_for_small: bool, why: &str) -> Text {
+    let subject = match uses {
+        _ if is_for_small => "the small-object policy".to_owned(),
+        None => "the default policy".to_owned(),
+        Some([]) => "a bucket's policy".to_owned(),
+        Some(uses) => {
+            let named = uses.iter().take(MAX_NAMED_BUCKETS);
+            let names = Vec::from_iter(named.map(|it| format!("{}/{}", it.account, it.bucket)));
+            let noun = if uses.len() == 1 { "bucket" } else { "buckets" };
+            let more = if uses.len() > names.len() { " and more" } else { "" };
+            format!("uploads to {noun} {}{more} fail, because policy", names.join(", "))
+        }
     };
-    let named = uses.iter().take(MAX_NAMED_BUCKETS);
-    let names = Vec::from_iter(named.map(|it| format!("{}/{}", it.account, it.bucket)));
-    let noun = if uses.len() == 1 { "bucket" } else { "buckets" };
-    let more = if uses.len() > names.len() { " and more" } else { "" };
-    let role = format!("uploads to {noun} {}{more} fail, because policy", names.join(", "));
-    let remedy = format!(
-        "choose another with `cairn bucket set {} -a {} --policy POLICY`",
-        shell_word(first.bucket.as_str()),
-        shell_word(first.account.as_str())
-    );
-    (role, remedy)
+    let remedy = match uses {
+        None => text!(Say "default with ", Run "storage-policy set POLICY --default"),
+        Some([]) => text!(Say "with ", Run "bucket set BUCKET -a ACCOUNT --policy POLICY"),
+        Some([first, ..]) => {
+            let bucket = shell_word(first.bucket.as_str());
+            let account = shell_word(first.account.as_str());
+            text!(Say "with ", Run "bucket set {bucket} -a {account} --policy POLICY")
+        }
+    };
+    text!(Say "{subject} {why}, or choose another ") + remedy
 }

@@ -1,7 +1,7 @@
 //! The causes of slowness that lie within the cluster.
 
 use super::{MIB, MILLISECOND, SECOND, SpeedCause, cost_micros, percent};
-use crate::{Survey, Warning, links::host_name};
+use crate::{Finding, Survey, links::host_name};
 use model::{
     Liveness, Worker,
     activity::{Activity, Counts},
@@ -24,8 +24,8 @@ pub(super) fn silent_nodes(activity: &Activity, survey: Option<&Survey>) -> Vec<
     hosts.map(|host| SpeedCause::SilentNode { host }).collect()
 }
 
-pub(super) fn slow_syncs(warning: &Warning) -> Option<SpeedCause> {
-    let Warning::SyncsSlow { host, millis, peer_millis } = warning.clone() else { return None };
+pub(super) fn slow_syncs(warning: &Finding) -> Option<SpeedCause> {
+    let Finding::SyncsSlow { host, millis, peer_millis } = warning.clone() else { return None };
     Some(SpeedCause::SlowSyncs { host, millis, peer_millis })
 }
 
@@ -40,12 +40,12 @@ pub(super) fn exhausted_processors(
         .then(|| SpeedCause::ExhaustedProcessors { hosts: Vec::from_iter(hosts) })
 }
 
-pub(super) fn slow_link(warning: &Warning) -> Option<SpeedCause> {
+pub(super) fn slow_link(warning: &Finding) -> Option<SpeedCause> {
     match warning {
-        Warning::HostSlow { host, millis } => {
+        Finding::HostSlow { host, millis } => {
             Some(SpeedCause::SlowLink { host: host.clone(), millis: Some(*millis) })
         }
-        Warning::LinkBroken { host, .. } => {
+        Finding::LinkBroken { host, .. } => {
             Some(SpeedCause::SlowLink { host: host.clone(), millis: None })
         }
         _ => None,

@@ -1,6 +1,7 @@
 //! The words for a volume's disk, and the steps that replace it.
 
-use super::volume_name::{Vacancy, VolumeName};
+use super::volume_name::{Vacancy, VolumeLabel, VolumeName};
+use crate::{Text, finding::text::text};
 use model::{
     VolumeId,
     absence::{directory_step, mount_point, new_disk_step},
@@ -43,17 +44,17 @@ pub(crate) fn short_replacement_step(volume: &VolumeName) -> Option<String> {
 }
 
 /// The step for volumes that are not out yet. It follows words such as "if its disk is dead".
-pub(crate) fn dead_disks_step(volumes: &[&VolumeName]) -> String {
-    let ids = Vec::from_iter(volumes.iter().map(|volume| volume.id));
-    let rebuild = format!("run `cairn volume rebuild {}`", volume_arguments(&ids));
+pub(crate) fn dead_disks_step(volumes: &[&VolumeName]) -> Text {
+    let ids = volume_arguments(&Vec::from_iter(volumes.iter().map(|volume| volume.id)));
+    let rebuild = text!(Say "run ", Run "volume rebuild {ids}");
     if let [volume] = volumes {
         match &volume.vacancy {
             Some(Vacancy::Directory(path)) => {
-                return format!("{}; then {rebuild}", directory_step(path));
+                return Text::from(directory_step(path)) + "; then " + rebuild;
             }
             Some(Vacancy::NewDisk(path)) => {
                 let path = mount_point(path).display();
-                return format!("{rebuild}, and the empty disk at {path} replaces it");
+                return rebuild + format!(", and the empty disk at {path} replaces it");
             }
             _ => {}
         }
@@ -67,27 +68,27 @@ pub(crate) fn dead_disks_step(volumes: &[&VolumeName]) -> String {
     match &paths[..] {
         [] => rebuild,
         _ if paths.len() > MAX_NAMED_PATHS || !is_on_one_host => {
-            format!("mount new ones where `cairn cluster health` says, and {rebuild}")
+            text!(Say "mount new ones where ", See "cluster health", Say " says, and ") + rebuild
         }
-        [path] => format!("mount a new one at {path} and {rebuild}"),
-        _ => format!("mount new ones at {}, and {rebuild}", paths.join(" and ")),
+        [path] => text!(Say "mount a new one at {path} and ") + rebuild,
+        _ => text!(Say "mount new ones at ") + paths.join(" and ") + ", and " + rebuild,
     }
 }
 
 /// The step for a volume that is down, and not out yet.
-pub(crate) fn down_step(volume: &VolumeName) -> String {
-    let if_lost = dead_disks_step(&[volume]);
-    match &volume.vacancy {
+pub(crate) fn down_step(volume: &VolumeName) -> Text {
+    let bring_back = match &volume.vacancy {
         Some(Vacancy::Directory(path)) => {
-            format!("bring back the directory {}; if it is lost, {if_lost}", path.display())
+            format!("bring back the directory {}; if it is lost, ", path.display())
         }
-        _ => format!("bring back {}; if it is dead, {if_lost}", disk_label(volume)),
-    }
+        _ => format!("bring back {}; if it is dead, ", disk_label(volume)),
+    };
+    Text::from(bring_back) + dead_disks_step(&[volume])
 }
 
 /// The step for a volume that is out, and holds nothing that is needed.
 pub(crate) fn discard_step(volume: &VolumeName) -> String {
-    let unlist = "delete its path from `volumes` (--volume) and reload or restart the server";
+    let unlist = "delete its path from `volumes` and reload or restart the server";
     let mut step = match volume.shares_disk {
         true => unlist.to_owned(),
         false => format!("{unlist}, and pull {}", disk_label(volume)),
@@ -124,5 +125,5 @@ pub(crate) fn volume_arguments(volumes: &[VolumeId]) -> String {
 
 /// Formats a volume, as in `volume 12 (paris.r2.chunk4.c)`.
 pub(crate) fn volume_label(volume: &VolumeName) -> String {
-    format!("volume {} ({})", volume.id, volume.location)
+    VolumeLabel { id: volume.id, location: volume.location.clone() }.to_string()
 }

@@ -3,7 +3,28 @@
 
 use model::{Administrative, ClusterMap, Drive, Liveness, Location, Volume, VolumeId};
 use serde::Serialize;
-use std::path::PathBuf;
+use std::{fmt, path::PathBuf};
+
+/// A volume in a sentence that needs no disk, as in `volume 12 (paris.r2.chunk4.c)`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct VolumeLabel {
+    /// The volume's ID.
+    pub id: VolumeId,
+    /// Its location.
+    pub location: Location,
+}
+
+impl From<&Volume> for VolumeLabel {
+    fn from(volume: &Volume) -> Self {
+        Self { id: volume.id, location: volume.location.clone() }
+    }
+}
+
+impl fmt::Display for VolumeLabel {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "volume {} ({})", self.id, self.location)
+    }
+}
 
 /// A volume, with everything that helps to find its disk.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

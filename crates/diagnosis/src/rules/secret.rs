@@ -1,6 +1,6 @@
 //! The shares of a single server's secret on its data disks.
 
-use crate::{Warning, words::format_count};
+use crate::words::format_count;
 
 /// What the data disks of a single server hold of its secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -13,17 +13,7 @@ pub struct ShareStatus {
     pub trouble: Option<String>,
 }
 
-impl ShareStatus {
-    /// The statement about the shares, or the warning about their trouble.
-    pub fn warning(self) -> Warning {
-        match self.trouble {
-            Some(reason) => Warning::SecretNotShared { reason },
-            None => Warning::SecretShares { disks: self.disks, needed: self.needed },
-        }
-    }
-}
-
-/// One sentence from the fields of [`Warning::SecretShares`].
+/// One sentence from the fields of [`crate::Finding::SecretShares`].
 pub(crate) fn shares_text(disks: u32, needed: u32) -> String {
     let holders = format_count(disks.into(), "data disk");
     if disks < needed {

@@ -1,6 +1,6 @@
 //! The warnings about a bucket's undelivered events.
 
-use super::Warning;
+use crate::Finding;
 use model::Job;
 
 /// The undelivered events that the buckets of one account may have together.
@@ -9,9 +9,8 @@ pub const MAX_ACCOUNT_EVENTS: u64 = 1_000_000;
 /// The length of a queue from which health warns, although its webhook works.
 const LONG_QUEUE: u64 = MAX_ACCOUNT_EVENTS / 10;
 
-impl Warning {
+impl Finding {
     /// The warning about a job, if its events fail or pile up.
-    #[doc(hidden)]
     pub fn of_events(job: &Job) -> Option<Self> {
         let account = job.account.clone();
         let bucket = job.container.clone();

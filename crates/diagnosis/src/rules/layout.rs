@@ -1,12 +1,12 @@
 //! Finds the warnings that follow from a [`Survey`] alone, such as shared disks and too few hosts.
 
-use crate::{Health, PolicyHealth, Survey, Warning};
+use crate::{Finding, Health, PolicyHealth, Survey};
 use model::{Administrative, PolicyName, Volume, volumes_by_disk};
 use std::collections::BTreeMap;
 
 impl Survey {
     /// The warnings that accompany the [health](Self::health) of this survey.
-    pub fn warnings(&self, health: &Health) -> Vec<Warning> {
+    pub(crate) fn warnings(&self, health: &Health) -> Vec<Finding> {
         let (goals, rows) = (self.goals(), health.policies.iter().enumerate());
         // A goal states whether its objects must survive the loss of a host.
         let rows = rows.filter(|(_, row)| goals.covering(&row.policy).is_none());
@@ -19,8 +19,7 @@ impl Survey {
     }
 
     /// Recommends a minimum parity once users have chosen a policy below the default.
-    #[doc(hidden)]
-    pub fn min_parity_warning(&self) -> Option<Warning> {
+    pub(crate) fn min_parity_warning(&self) -> Option<Finding> {
         let goals = self.goals();
         let map = &self.map;
         let parity_of = |name: &PolicyName| {
@@ -37,23 +36,23 @@ impl Survey {
         let (least, policy) = used.min()?;
         let parity = default.method.parity();
         (goals.min_parity == 0 && least < parity)
-            .then(|| Warning::NoMinParity { policy: policy.clone(), parity })
+            .then(|| Finding::NoMinParity { policy: policy.clone(), parity })
     }
 
-    pub(crate) fn shared_disks(&self) -> Vec<Warning> {
+    pub(crate) fn shared_disks(&self) -> Vec<Finding> {
         let serving = self.volumes().filter(|volume| {
             volume.administrative != Administrative::Out && !self.is_drained_trial(volume)
         });
         let count = serving.clone().count();
         let shared = volumes_by_disk(serving).into_iter().filter(|disk| disk.len() > 1);
         let ids = shared.map(|disk| Vec::from_iter(disk.iter().map(|volume| volume.id)));
-        ids.map(|volumes| Warning::SharedDisk { all: volumes.len() == count, volumes }).collect()
+        ids.map(|volumes| Finding::SharedDisk { all: volumes.len() == count, volumes }).collect()
     }
 
     /// Warns if the policy `row`, at `index` in `health.policies`, cannot survive a host loss for lack of disks. A host
     /// may hold as many chunks of a metachunk as the policy has parity chunks. A cluster with one host gets no warning:
     /// nobody expects it to survive the loss of that host.
-    fn host_needed(&self, health: &Health, index: usize, row: &PolicyHealth) -> Option<Warning> {
+    fn host_needed(&self, health: &Health, index: usize, row: &PolicyHealth) -> Option<Finding> {
         let is_in_service = |volume: &&Volume| {
             matches!(volume.administrative, Administrative::In | Administrative::Locked)
         };
@@ -82,6 +81,6 @@ impl Survey {
         let add_hosts = lacking.div_ceil(parity);
         let disks_per_host = lacking.div_ceil(add_hosts.max(1));
         let policy = row.policy.clone();
-        Some(Warning::HostNeeded { policy, hosts, add_disks, add_hosts, disks_per_host })
+        Some(Finding::HostNeeded { policy, hosts, add_disks, add_hosts, disks_per_host })
     }
 }

@@ -1,6 +1,6 @@
 //! What the loss of a single server's system disk would cost.
 
-use crate::{Survey, Verdict, Warning, words::format_count};
+use crate::{Finding, Survey, Verdict, words::format_count};
 use model::{Liveness, Volume};
 use std::time::Duration;
 
@@ -22,13 +22,8 @@ pub struct CopyStatus {
 }
 
 impl CopyStatus {
-    /// The warning that changes are not copied, if that is so.
-    pub fn problem(&self) -> Option<Warning> {
-        self.trouble.clone().map(|reason| Warning::MetadataNotCopied { reason })
-    }
-
-    /// What the copies and the objects' chunks survive together, unless there is a [problem](Self::problem).
-    pub fn promise(&self, survey: &Survey) -> Option<Warning> {
+    /// What the copies and the objects' chunks survive together, unless there is trouble.
+    pub(crate) fn promise(&self, survey: &Survey) -> Option<Finding> {
         let is_unused =
             |volume: &&Volume| volume.liveness == Liveness::Up && survey.is_drained_trial(volume);
         let unused = survey.volumes().filter(is_unused).count() as u32;
@@ -37,7 +32,7 @@ impl CopyStatus {
         let spare_copies = self.current.saturating_sub(self.needed) as i32;
         // One disk may then take several volumes with it.
         let most = if survey.shared_disks().is_empty() { spare_copies } else { 0 };
-        self.trouble.is_none().then(|| Warning::MetadataCopies {
+        self.trouble.is_none().then(|| Finding::MetadataCopies {
             off: self.is_off,
             current: self.current,
             needed: self.needed,
@@ -61,7 +56,7 @@ impl Survey {
     }
 }
 
-/// One sentence about the loss of the system disk, from the fields of [`Warning::MetadataCopies`].
+/// One sentence about the loss of the system disk, from the fields of [`Finding::MetadataCopies`].
 pub(crate) fn cost_of_loss(
     off: bool,
     current: u32,
