@@ -6,6 +6,7 @@ mod health;
 mod hosts;
 mod links;
 mod outage;
+mod report;
 mod sets;
 mod space;
 mod speed;
@@ -93,6 +94,7 @@ fn nodes() -> Vec<NodeStatus> {
         left_out: Vec::new(),
         highest_level: 1,
         trouble: None,
+        facts: NodeFacts::default(),
     };
     (1..=NODES).map(node).collect()
 }
@@ -107,8 +109,12 @@ fn reports(nodes: &[NodeStatus]) -> Vec<StatusResponse<'_>> {
     nodes.iter().map(|status| StatusResponse { node: status.id, status: Ok(status) }).collect()
 }
 
+fn report_of(survey: &Survey) -> Report {
+    Report::with_findings(survey, Vec::new())
+}
+
 fn kinds(map: &ClusterMap, nodes: &[NodeStatus]) -> Vec<Kind> {
-    problems(map, &reports(nodes)).into_iter().map(|problem| problem.kind).collect()
+    problems(map, &reports(nodes)).into_iter().map(|problem| problem.kind()).collect()
 }
 
 #[test]
@@ -135,9 +141,9 @@ fn packing_is_stalled_after_ten_minutes() {
     assert_eq!(kinds(&map(), &nodes), [], "a follower may lag");
     nodes[0].replicas[2].waiting = waiting(600, Some("volume 3 is full"));
     let reported = problems(&map(), &reports(&nodes));
-    assert_eq!((reported.len(), reported[0].kind), (1, PackingStalled));
+    assert_eq!((reported.len(), reported[0].kind()), (1, PackingStalled));
     for part in ["4 small objects", "10 minutes", "volume 3 is full"] {
-        assert!(reported[0].text.contains(part), "{reported:?}");
+        assert!(reported[0].text().contains(part), "{reported:?}");
     }
 }
 
@@ -153,9 +159,9 @@ fn a_volume_that_is_out_is_a_problem_until_every_partition_has_rebuilt_its_chunk
         if text.is_empty() {
             assert_eq!(reported, []);
         } else {
-            assert_eq!((reported.len(), reported[0].kind), (1, VolumeNotEmpty), "{reported:?}");
-            assert!(reported[0].text.contains(text), "{reported:?}");
-            assert!(reported[0].text.contains("volume 2 (host2.a)"), "{reported:?}");
+            assert_eq!((reported.len(), reported[0].kind()), (1, VolumeNotEmpty), "{reported:?}");
+            assert!(reported[0].text().contains(text), "{reported:?}");
+            assert!(reported[0].text().contains("volume 2 (host2.a)"), "{reported:?}");
         }
     };
     check(None, None, "2 of 2 partitions are searching");
@@ -191,7 +197,7 @@ fn a_default_policy_that_cannot_be_written_is_a_problem() {
     map.volumes[0].liveness = Liveness::Up;
     let reported = problems(&map, &reports(&nodes()));
     assert_eq!(reported.len(), 1, "{reported:?}");
-    assert!(reported[0].text.contains("needs 6 volumes, and has 1"), "{reported:?}");
+    assert!(reported[0].text().contains("needs 6 volumes, and has 1"), "{reported:?}");
     map.volumes.clear();
     assert_eq!(kinds(&map, &nodes()), [NoVolumes]);
 }
@@ -204,9 +210,9 @@ fn down_and_unserved_volumes_are_reported_with_the_reason() {
     // Every node reports the same unserved volume.
     nodes.iter_mut().for_each(|node| node.left_out = vec!["another cluster's".to_owned()]);
     let reported = problems(&map, &reports(&nodes));
-    let reported: Vec<_> = reported.iter().map(|p| (p.kind, p.text.as_str())).collect();
+    let reported: Vec<_> = reported.iter().map(|p| (p.kind(), p.text())).collect();
     let down = "volume 3 (host3.a) is down: its disk hangs";
-    assert_eq!(reported, [(VolumeDown, down), (VolumeLeftOut, "another cluster's")]);
+    assert_eq!(reported, [(VolumeDown, down.into()), (VolumeLeftOut, "another cluster's".into())]);
 }
 
 #[test]
@@ -228,21 +234,22 @@ fn unwritable_policy_is_a_problem_once_a_container_uses_it() {
     nodes[0].replicas[2].policies = name("WIDE");
     nodes[1].replicas[2].policies = name("WIDER");
     let reported = problems(&map, &reports(&nodes));
-    assert_eq!((reported.len(), reported[0].kind), (1, PolicyUnwritable), "{reported:?}");
+    assert_eq!((reported.len(), reported[0].kind()), (1, PolicyUnwritable), "{reported:?}");
     assert!(
-        reported[0].text.contains("WIDE cannot be written: it needs 7 volumes"),
+        reported[0].text().contains("WIDE cannot be written: it needs 7 volumes"),
         "{reported:?}"
     );
-    assert!(reported[0].text.contains("--policy POLICY`"), "{reported:?}");
+    assert!(reported[0].text().contains("--policy POLICY`"), "{reported:?}");
 
     let bucket = |policy: &str, bucket: &str| crate::PolicyUse {
         policy: policy.parse().unwrap(),
         account: "acme".parse().unwrap(),
         bucket: bucket.parse().unwrap(),
     };
-    let uses = [bucket("WIDE", "my films"), bucket("WIDE", "logs"), bucket("EC42", "fine")];
-    let named = crate::problems_naming_buckets(&map, &reports(&nodes), &uses).remove(0).text;
-    assert!(named.starts_with("uploads to buckets acme/my films, acme/logs fail"), "{named}");
+    let uses = [bucket("WIDE", "my films"), bucket("WIDE", "scans"), bucket("EC42", "fine")];
+    nodes[0].facts.policy_uses = uses.into();
+    let named = problems(&map, &reports(&nodes))[0].text();
+    assert!(named.starts_with("uploads to buckets acme/my films, acme/scans fail"), "{named}");
     assert!(named.ends_with("bucket set 'my films' -a acme --policy POLICY`"), "{named}");
     nodes[0].replicas[2].policies = name("EC42");
     nodes[0].replicas[1].policies = name("GONE");
@@ -256,7 +263,7 @@ fn a_full_store_gets_no_advice_while_it_frees_space() {
     let advises = |nodes: &[NodeStatus]| {
         problems(&map, &reports(nodes))
             .iter()
-            .any(|problem| problem.text.contains("delete objects"))
+            .any(|problem| problem.text().contains("delete objects"))
     };
     assert!(advises(&nodes));
     nodes[1].disk.as_mut().unwrap().frees_space = true;
@@ -268,7 +275,7 @@ fn a_full_store_gets_no_advice_while_it_frees_space() {
 fn write_problems_need_only_the_map() {
     let mut map = map();
     let kinds = |map: &ClusterMap| -> Vec<Kind> {
-        write_problems(map).into_iter().map(|problem| problem.kind).collect()
+        write_problems(map).into_iter().map(|problem| problem.kind()).collect()
     };
     assert_eq!(kinds(&map), []);
     map.volumes.iter_mut().for_each(|volume| volume.score = 0);
@@ -282,8 +289,11 @@ fn metadata_nodes_that_are_silent_not_ready_or_have_a_bad_disk_are_problems() {
     let mut nodes = nodes();
     nodes[2].trouble = Some("its clock is off".to_owned());
     let reported = problems(&map(), &reports(&nodes));
-    assert_eq!((reported.len(), reported[0].kind), (1, NodeNotReady), "{reported:?}");
-    assert_eq!(reported[0].text, "metadata node 3 (10.0.1.3:6000) is not ready: its clock is off");
+    assert_eq!((reported.len(), reported[0].kind()), (1, NodeNotReady), "{reported:?}");
+    assert_eq!(
+        reported[0].text(),
+        "metadata node 3 (10.0.1.3:6000) is not ready: its clock is off"
+    );
     nodes[2].trouble = None;
 
     nodes[1].disk = Some(DiskStatus {
@@ -305,13 +315,13 @@ fn metadata_nodes_that_are_silent_not_ready_or_have_a_bad_disk_are_problems() {
         frees_space: false,
     });
     let reported = problems(&map(), &reports(&nodes));
-    assert_eq!((reported.len(), reported[0].kind), (1, NodeDiskHangs), "{reported:?}");
-    assert!(reported[0].text.contains("node 2 (10.0.1.2:6000) hangs"), "{reported:?}");
+    assert_eq!((reported.len(), reported[0].kind()), (1, NodeDiskHangs), "{reported:?}");
+    assert!(reported[0].text().contains("node 2 (10.0.1.2:6000) hangs"), "{reported:?}");
 
     nodes[1].disk = None;
     let mut reports = reports(&nodes);
     reports[0].status = Err("metadata node 1 hangs".to_owned());
-    let reported: Vec<_> = problems(&map(), &reports).into_iter().map(|p| p.kind).collect();
+    let reported: Vec<_> = problems(&map(), &reports).into_iter().map(|p| p.kind()).collect();
     assert_eq!(reported, [NodeSilent, NoLeader, NoLeader, NoLeader], "node 1 led all partitions");
 }
 
@@ -326,14 +336,8 @@ fn metachunks_that_lack_chunks_are_problems() {
     nodes[1].replicas[1].term = 3;
     nodes[1].replicas[1].repairs_queued = 70;
     let reported = problems(&map(), &reports(&nodes));
-    let kinds: Vec<_> = reported.iter().map(|p| p.kind).collect();
+    let kinds: Vec<_> = reported.iter().map(|p| p.kind()).collect();
     assert_eq!(kinds, [RepairsWaiting, RepairsWithoutVolume, ObjectsLost]);
-    assert!(reported[0].text.contains("of 5 metachunks"), "{reported:?}");
-    assert!(reported[2].text.contains("`cairn cluster lost`"), "{reported:?}");
-}
-
-#[test]
-fn problem_kinds_have_unique_names() {
-    let names: std::collections::BTreeSet<_> = Kind::ALL.iter().map(|kind| kind.name()).collect();
-    assert_eq!(names.len(), Kind::ALL.len());
+    assert!(reported[0].text().contains("of 5 metachunks"), "{reported:?}");
+    assert!(reported[2].text().contains("`cairn cluster lost`"), "{reported:?}");
 }

@@ -34,9 +34,10 @@ fn empty(path: &str) -> EmptyPath {
 }
 
 fn all_advice(map: &ClusterMap) -> String {
-    let health = survey(map, map).health();
-    let advice = advice(Topic::Health(&health));
-    format!("{advice:?} {:?} {:?}", health.findings, problems(map, &reports(&nodes())))
+    let problems = problems(map, &reports(&nodes()));
+    let texts = Vec::from_iter(problems.iter().map(Finding::text));
+    let report = report_of(&survey(map, map));
+    format!("{:?} {:?} {texts:?}", report.advice, report.health.findings)
 }
 
 #[test]
@@ -82,7 +83,7 @@ fn a_lost_directory_is_replaced_by_a_directory_and_its_disk_stays() {
     without_spare.volumes[..3]
         .iter_mut()
         .for_each(|it| it.administrative = Administrative::Draining);
-    let notes = advice(Topic::Health(&survey(&without_spare, &without_spare).health())).notes;
+    let notes = report_of(&survey(&without_spare, &without_spare)).advice.notes;
     assert!(notes[0].step.as_ref().unwrap().contains("touch /disks/last/wiped"), "{notes:?}");
     assert!(!all_advice(&without_spare).contains("pull"));
 

@@ -1,7 +1,7 @@
 //! Tests of the plans, states and warnings of redundancy goals.
 
 use super::{map, nodes, volume};
-use crate::{GoalPlan, GoalRequest, Kind, Obstacle, Problem, Survey, Warning};
+use crate::{Finding, GoalPlan, GoalRequest, Obstacle, Survey};
 use model::{
     Administrative, Census, ClusterMap, DataKind, Drive, Error, Failures, Goal, Liveness, Method,
     PartitionReport, Policy, StoredData, Upkeep, Volume, VolumeId,
@@ -81,7 +81,7 @@ fn with_goal(mut survey: Survey, hosts: u8, disks: u8) -> Survey {
 }
 
 fn warnings(survey: &Survey) -> Vec<&'static str> {
-    survey.warnings(&survey.health()).iter().map(Warning::kind).collect()
+    survey.warnings(&survey.health()).iter().map(Finding::name).collect()
 }
 
 #[test]
@@ -156,14 +156,14 @@ fn at_one_name(name: &str, are_servers: bool) -> Survey {
 
 #[test]
 fn a_node_at_a_shared_name_may_stop_with_any_of_its_hosts() {
-    assert!(at_one_name("proxy", true).keeps_majority_without("host1"));
-    assert!(!at_one_name("proxy", false).keeps_majority_without("host1"));
-    assert!(at_one_name("127.0.0.1", false).keeps_majority_without("host1"));
+    assert!(at_one_name("proxy", true).keeps_majority_despite("host1", &[]));
+    assert!(!at_one_name("proxy", false).keeps_majority_despite("host1", &[]));
+    assert!(at_one_name("127.0.0.1", false).keeps_majority_despite("host1", &[]));
 
     let mut mixed = at_one_name("proxy", true);
     map_of(&mut mixed).nodes[2].address = "proxy:6000".into();
-    assert!(!mixed.keeps_majority_without("host1"));
-    assert!(mixed.keeps_majority_without("host3"));
+    assert!(!mixed.keeps_majority_despite("host1", &[]));
+    assert!(mixed.keeps_majority_despite("host3", &[]));
 }
 
 #[test]
@@ -232,7 +232,7 @@ fn any_doubt_withdraws_goal_met() {
         |survey| drop(survey.nodes.pop()),
         |survey| map_of(survey).epoch += 1,
         |survey| map_of(survey).volumes[0].liveness = Liveness::Down,
-        |survey| survey.problems.push(Problem { kind: Kind::Recovering, text: String::new() }),
+        |survey| survey.problems.push(Finding::Recovering { step: None }),
     ];
     for (index, doubt) in doubts.iter().enumerate() {
         let mut survey = met.clone();

@@ -1,9 +1,7 @@
 //! Tests of health, plans and their text, on synthetic censuses.
 
-use super::{map, volume};
-use crate::{
-    CensusBuilder, Finding, Kind, Obstacle, Problem, Room, Survey, Topic, Verdict, advice,
-};
+use super::{map, report_of, volume};
+use crate::{CensusBuilder, Finding, Obstacle, Room, Survey, Topic, Verdict, advice};
 use model::{
     BlobId, ClusterMap, Drive, Extent, Liveness, Metachunk, Method, PartitionReport, Upkeep,
     Volume, VolumeId, WriteId,
@@ -90,10 +88,10 @@ fn outdated_census_never_claims_more_than_a_new_one() {
 
 #[test]
 fn headline_is_short_and_never_promises_more_than_the_verdict() {
-    use crate::{SafetyLevel, SafetyReport};
+    use crate::SafetyLevel;
     for down in 0..256 {
         for census_map in [four_hosts(), with_down(down)] {
-            let safety = SafetyReport::new(&survey(&census_map, &with_down(down)));
+            let safety = report_of(&survey(&census_map, &with_down(down)));
             let headline = safety.headline();
             let levels: &[SafetyLevel] = match safety.health.verdict {
                 Verdict::Lost { .. } | Verdict::Reduced { survives: ..1 } => &[SafetyLevel::Danger],
@@ -112,19 +110,19 @@ fn headline_is_short_and_never_promises_more_than_the_verdict() {
 
 #[test]
 fn host_loss_is_reported_before_a_new_census() {
-    let health = survey(&four_hosts(), &with_down(0b11)).health();
-    assert_eq!(health.verdict, Verdict::Reduced { survives: 0 });
-    assert!(advice(Topic::Health(&health)).verdict.contains("lower bound"));
+    let report = report_of(&survey(&four_hosts(), &with_down(0b11)));
+    assert_eq!(report.health.verdict, Verdict::Reduced { survives: 0 });
+    assert!(report.advice.verdict.contains("lower bound"));
 }
 
 #[test]
 fn loss_that_only_a_repair_found_fails_every_check() {
     let mut survey = survey(&four_hosts(), &four_hosts());
-    survey.problems.push(Problem { kind: Kind::ObjectsLost, text: String::new() });
+    survey.problems.push(Finding::ObjectsLost { metachunks: 1 });
     let health = survey.health();
     assert!(!health.is_readable() && !health.tolerates(0) && !health.tolerates_without("host1", 0));
-    for topic in [Topic::Health(&health), Topic::Without(&health, "host1")] {
-        assert!(advice(topic).verdict.starts_with("Some objects may be unreadable"));
+    for advice in [report_of(&survey).advice, advice(Topic::Without(&health, "host1"))] {
+        assert!(advice.verdict.starts_with("Some objects may be unreadable"));
     }
 }
 
@@ -160,12 +158,12 @@ fn findings_report_a_down_disk_a_slow_volume_and_a_wrong_clock() {
     map.volumes[0].standing.drive = Some(Drive { path, device, model, serial });
     map.volumes[2].vitals.clock_ahead_seconds = -70;
     map.volumes[3].vitals.slow = true;
-    let health = survey(&map, &map).health();
+    let mut report = report_of(&survey(&map, &map));
     assert_eq!(
-        health.findings.iter().map(Finding::kind).collect::<Vec<_>>(),
+        report.health.findings.iter().map(Finding::name).collect::<Vec<_>>(),
         ["volume_down", "slow_volume", "clock_off"]
     );
-    let step = advice(Topic::Health(&health)).notes.remove(0).step.unwrap();
+    let step = report.advice.notes.remove(0).step.unwrap();
     assert!(step.contains("the disk ST8000 with serial number ZA1 (/disks/a on host1)"), "{step}");
 }
 
@@ -182,11 +180,13 @@ fn full_volumes_block_drains_and_host_repair() {
 #[test]
 fn objects_without_redundancy_are_not_promised_a_rebuild() {
     let map = on_hosts([1; 8]);
-    let mut health = survey(&map, &map).health();
-    let text = |health: &crate::Health| format!("{:?}", advice(Topic::Health(health)).notes);
-    assert!(text(&health).contains("enough space to rebuild"));
-    health.policies[0].at_best = 0;
-    assert!(text(&health).contains("cannot be rebuilt") && !text(&health).contains("enough space"));
+    let mut survey = survey(&map, &map);
+    assert!(notes(&survey).contains("enough space to rebuild"));
+    for census in survey.partitions.values_mut().flat_map(|report| &mut report.census) {
+        census.policies[0].method = Method::Copies { copies: 1 };
+    }
+    let text = notes(&survey);
+    assert!(text.contains("cannot be rebuilt") && !text.contains("enough space"), "{text}");
 }
 
 #[test]
@@ -216,8 +216,7 @@ fn on_hosts(numbers: [u32; 8]) -> ClusterMap {
 
 /// The text and the step of each note of `cairn cluster health`.
 fn notes(survey: &Survey) -> String {
-    let health = survey.health();
-    let notes = health.advice(&survey.warnings(&health)).notes.into_iter();
+    let notes = report_of(survey).advice.notes.into_iter();
     notes.map(|note| format!("{}; {}\n", note.text, note.step.unwrap_or_default())).collect()
 }
 
@@ -253,13 +252,12 @@ fn every_unreadable_metachunk_is_counted_however_many_chunks_it_lacks() {
     let health = survey(&map, &map).health();
     let row = &health.policies[0];
     assert_eq!((row.without_host.losses, row.without_host.metachunks), (-3, row.metachunks));
-    assert_eq!(health.margin_text(row, row.without_host), "lost");
 
     let map = with_down(0b1111);
     let health = survey(&map, &map).health();
     let row = &health.policies[0];
     assert_eq!(health.verdict, Verdict::Lost { metachunks: 4 });
-    assert_eq!(health.margin_text(row, row.now), "lost (4 of them)");
+    assert!(row.now.losses < 0 && row.now.metachunks == 4, "{row:?}");
 }
 
 #[test]
@@ -278,7 +276,7 @@ fn host_warning_lists_the_disks_to_add() {
 fn rejected_stop_reports_its_cause() {
     let causes = |map: ClusterMap| {
         let survey = survey(&map, &map);
-        format!("{:?}", survey.stop_advice(&survey.may_stop("host2")).notes)
+        format!("{:?}", survey.stop_advice_with(&survey.may_stop("host2"), &[]).notes)
     };
     assert!(causes(with_down(0b11)).contains("the chunks on volumes 1, 2 are unavailable"));
     assert!(causes(on_hosts([1, 1, 2, 2, 2, 3, 3, 4])).contains("holds too many chunks of"));
@@ -331,7 +329,7 @@ fn the_tolerance_counts_disks_and_is_never_lowered() {
         assert!(!health.tolerates(expected + 1), "{disks}");
         assert_eq!(health.shortfall(None, expected), None);
         assert!(health.shortfall(None, expected + 1).unwrap().contains("EC42 objects"));
-        let brief = crate::BriefReport::new(&survey, &crate::SafetyReport::new(&survey));
+        let brief = crate::BriefReport::new(&survey, &report_of(&survey));
         assert_eq!(brief.losses_survived, Some(expected as usize));
 
         survey.partitions.values_mut().for_each(|report| report.current = false);
@@ -387,7 +385,7 @@ fn suspect_volumes_lower_the_tolerance_but_prove_no_loss() {
 
 /// The verdict for a map, with three healthy metadata nodes.
 fn verdict(map: &ClusterMap) -> String {
-    crate::SafetyReport::new(&Survey { nodes: super::nodes(), ..survey(map, map) }).advice.verdict
+    report_of(&Survey { nodes: super::nodes(), ..survey(map, map) }).advice.verdict
 }
 
 #[test]
@@ -427,7 +425,7 @@ fn verdict_states_readability_tolerance_and_next_step() {
 fn verdict_claims_host_tolerance_only_if_the_metadata_keeps_a_majority() {
     let mut survey = Survey { nodes: super::nodes(), ..survey(&four_hosts(), &four_hosts()) };
     survey.nodes.pop();
-    let verdict = crate::SafetyReport::new(&survey).advice.verdict;
+    let verdict = report_of(&survey).advice.verdict;
     assert!(verdict.ends_with("but the metadata may depend on a single host."), "{verdict}");
 }
 
@@ -436,7 +434,7 @@ fn verdict_excepts_small_objects_that_are_not_packed() {
     let mut survey = Survey { nodes: super::nodes(), ..survey(&four_hosts(), &four_hosts()) };
     survey.nodes[0].replicas[1].waiting =
         Some(crate::WaitingStatus { contents: 1, bytes: 2, oldest_seconds: 3, trouble: None });
-    let verdict = crate::SafetyReport::new(&survey).advice.verdict;
+    let verdict = report_of(&survey).advice.verdict;
     assert!(verdict.ends_with("only as safe as the metadata."), "{verdict}");
 }
 
@@ -444,10 +442,10 @@ fn verdict_excepts_small_objects_that_are_not_packed() {
 fn a_volume_that_is_down_after_a_restore_is_awaited() {
     let mut survey = Survey { nodes: super::nodes(), ..survey(&with_down(1), &with_down(1)) };
     let advises_waiting = |survey: &Survey| {
-        format!("{:?}", crate::SafetyReport::new(survey).advice).contains("wait until it switches")
+        format!("{:?}", report_of(survey).advice).contains("wait until it switches")
     };
     assert!(!advises_waiting(&survey));
-    survey.problems.push(Problem { kind: Kind::Recovering, text: String::new() });
+    survey.problems.push(Finding::Recovering { step: None });
     assert!(advises_waiting(&survey));
 }
 
@@ -456,8 +454,8 @@ fn the_verdict_names_the_next_step_of_a_recovery() {
     use crate::{RecoveryProgress, RecoveryReport};
     let verdict = |progress: &RecoveryProgress| {
         let mut survey = Survey { nodes: super::nodes(), ..survey(&with_down(4), &with_down(4)) };
-        survey.problems.push(crate::recovery_problem(progress.next_step().as_ref()));
-        crate::SafetyReport::new(&survey).advice.verdict
+        survey.problems.push(Finding::Recovering { step: progress.next_step() });
+        report_of(&survey).advice.verdict
     };
     let volumes = vec![model::VolumeId(1)];
     let report = RecoveryReport { disobeying: volumes.clone(), unclaimed: 1, ..Default::default() };
@@ -485,11 +483,11 @@ fn single_disk_store_gets_one_setup_note_and_no_alarm() {
         volume.address = "10.0.0.1:7000".to_owned();
         volume.standing.drive = Some(Drive { device: "8:0".into(), ..Drive::default() });
     }
-    let report = crate::SafetyReport::new(&survey(&map, &map));
+    let report = report_of(&survey(&map, &map));
     assert!(report.advice.verdict.ends_with("but all volumes share one disk."), "{report:?}");
     let with_steps: Vec<_> =
         report.advice.notes.iter().filter(|note| note.step.is_some()).collect();
-    assert!(with_steps.len() == 1 && report.is_setup_note(with_steps[0]));
+    assert!(with_steps.len() == 1 && with_steps[0].is_setup());
     assert_ne!(report.headline().level, crate::SafetyLevel::Danger);
     let row = &report.rows()[0];
     assert_eq!(

@@ -1,9 +1,7 @@
 //! Reports of hosts that are down.
 
-use super::{links::servers, nodes, reports};
-use crate::{
-    Kind, NodeStatus, SafetyReport, Survey, problem_lines, problems, words::format_silent_node,
-};
+use super::{links::servers, nodes, report_of, reports};
+use crate::{Kind, NodeStatus, Survey, problem_lines, problems, words::format_silent_node};
 use model::{Administrative, Liveness, Volume};
 use std::sync::Arc;
 
@@ -24,7 +22,7 @@ fn survey(nodes: &[NodeStatus], is_node_silent: bool, change: fn(&mut Volume)) -
 
 /// The lines of `cairn cluster status` about node3.
 fn status_lines(survey: &Survey) -> Vec<String> {
-    let mut lines = problem_lines(&survey.map, &survey.problems);
+    let mut lines = problem_lines(&survey.map, &survey.problems, "");
     lines.retain(|line| line.contains("node3") || line.contains("10.0.1.3"));
     lines
 }
@@ -38,7 +36,7 @@ fn a_dead_host_is_reported_once() {
         format!("{next}; once a new machine has joined, run `cairn member replace 10.0.1.3:6000`");
     assert_eq!(status_lines(&survey), [format!("{text}; {step}")]);
 
-    let report = SafetyReport::new(&survey);
+    let report = report_of(&survey);
     assert!(report.advice.verdict.ends_with(&format!("Next: {next}.")), "{report:?}");
     let mut notes = report.advice.notes;
     notes.retain(|note| note.label == "down" || note.text.contains("10.0.1.3"));
@@ -46,9 +44,9 @@ fn a_dead_host_is_reported_once() {
     assert_eq!(notes[0].text, text);
     assert_eq!(notes[0].step, Some(step));
 
-    let problems = survey.problems.iter().filter(|problem| problem.kind == Kind::VolumeDown);
+    let problems = survey.problems.iter().filter(|problem| problem.kind() == Kind::VolumeDown);
     assert_eq!(problems.count(), 2, "programs still get each volume");
-    let findings = report.health.findings.iter().filter(|it| it.kind() == "volume_down");
+    let findings = report.health.findings.iter().filter(|it| it.kind() == Kind::DiskDown);
     assert_eq!(findings.count(), 2);
 }
 

@@ -1,7 +1,7 @@
 //! Reports of faulty links.
 
 use super::{map, nodes};
-use crate::{FaultyLink, LinkFault, Survey, Warning, link_warnings};
+use crate::{FaultyLink, Finding, LinkFault, Survey, link_warnings};
 use model::{ClusterMap, NodeId, VolumeId};
 use std::sync::Arc;
 
@@ -20,13 +20,13 @@ pub(super) fn servers() -> ClusterMap {
     map
 }
 
-fn warnings(links: &[(u32, u32)], fault: LinkFault) -> Vec<Warning> {
+fn warnings(links: &[(u32, u32)], fault: LinkFault) -> Vec<Finding> {
     let links =
         links.iter().map(|(from, to)| FaultyLink { from: address(*from), to: address(*to), fault });
     link_warnings(&servers(), &[1, 2, 3].map(NodeId), &Vec::from_iter(links))
 }
 
-fn texts(warnings: &[Warning]) -> Vec<String> {
+fn texts(warnings: &[Finding]) -> Vec<String> {
     warnings.iter().map(|warning| warning.note().text).collect()
 }
 
@@ -45,7 +45,7 @@ fn each_fault_is_named_once() {
         texts(&warnings(&around_node3, LinkFault::LosesLargePackets)),
         ["node3 cannot reach node1 or node2 with large packets"]
     );
-    let slow = Warning::HostSlow { host: "node3".to_owned(), millis: 50 };
+    let slow = Finding::HostSlow { host: "node3".to_owned(), millis: 50 };
     assert_eq!(warnings(&around_node3[..2], LinkFault::Slow(50)), [slow]);
     assert_eq!(
         warnings(&around_node3[..1], LinkFault::Slow(50)),
@@ -71,7 +71,7 @@ fn only_an_end_of_a_broken_link_may_stop() {
     let mut survey = Survey::new(Arc::new(servers()), Vec::new());
     survey.nodes = nodes();
     let reported = warnings(&[(2, 3), (3, 2)], LinkFault::Broken);
-    let assert_only_ends_may_stop = |survey: &Survey, warnings: &[Warning]| {
+    let assert_only_ends_may_stop = |survey: &Survey, warnings: &[Finding]| {
         for host in ["node1", "10.0.1.1", "10.0.1.1:6000"] {
             assert_eq!(
                 texts(&survey.broken_links_without(host, warnings)),

@@ -1,14 +1,15 @@
 //! The advice when metadata nodes are lost.
 
 use super::{
+    report_of,
     sets::{A, B, address, report, survey},
     volume,
 };
 use crate::{
-    Kind, SafetyLevel, SafetyReport, StatusResponse, Survey,
+    Facts, Kind, Records, SafetyLevel, StatusResponse, Survey,
     outage::{
         self, EMPTY_NODE, NO_MAJORITY, NOT_ADMITTED, Readiness, ReportedPaths, ServerPaths,
-        SetNames, SetOutage,
+        SetOutage,
     },
     problem_lines, problems, stall_trouble,
     words::format_silent_node,
@@ -40,10 +41,10 @@ fn a_set_without_a_majority_is_one_problem_and_the_next_step() {
         let survey = without(silent);
         let missing = Vec::from_iter(silent.iter().copied().map(address)).join(", ");
         let start = format!("start the missing metadata nodes ({missing})");
-        let lines = problem_lines(&survey.map, &survey.problems);
+        let lines = problem_lines(&survey.map, &survey.problems, "");
         assert!(lines.len() == 1 && lines[0].contains(&start), "{lines:?}");
 
-        let report = SafetyReport::new(&survey);
+        let report = report_of(&survey);
         let verdict = &report.advice.verdict;
         assert!(verdict.starts_with("A replica set has no majority"), "{verdict}");
         assert!(verdict.contains(&format!("Next: {start}")), "{verdict}");
@@ -53,7 +54,7 @@ fn a_set_without_a_majority_is_one_problem_and_the_next_step() {
         assert_eq!(notes[0].text, lines[0]);
         assert!(notes[1..].iter().all(|note| !note.text.contains("10.0.1.")), "{notes:?}");
 
-        let for_programs = survey.problems.iter().filter(|it| it.kind == Kind::NodeSilent);
+        let for_programs = survey.problems.iter().filter(|it| it.kind() == Kind::NodeSilent);
         assert_eq!(for_programs.count(), silent.len());
     }
 }
@@ -67,9 +68,10 @@ fn the_problem_names_the_set_its_buckets_and_the_survivors() {
     sets.sets[1].partitions = vec![PartitionId(2)];
     let buckets = [(1, "acme/healthy"), (2, "acme/photos")];
     let buckets = buckets.map(|(id, name)| (PartitionId(id), vec![name.to_owned()])).into();
-    SetOutage::add_names(&survey.map, &mut survey.problems, &SetNames { sets, buckets });
+    let records = Records { sets, outage_buckets: buckets, ..Records::default() };
+    let facts = Facts { survey, records, lacks_majority: false };
 
-    let lines = problem_lines(&survey.map, &survey.problems);
+    let lines = problem_lines(&facts.survey.map, &facts.problems(), "");
     let [line] = &lines[..] else { panic!("{lines:?}") };
     assert!(line.starts_with("replica set 1 has no majority"), "{line}");
     assert!(line.contains("among them acme/photos;"), "{line}");
@@ -80,8 +82,8 @@ fn the_problem_names_the_set_its_buckets_and_the_survivors() {
 #[test]
 fn a_set_with_a_majority_needs_no_restore() {
     let survey = without(&[3, 6]);
-    assert!(SetOutage::all(&survey.map, &survey.problems).is_empty());
-    assert!(survey.problems.iter().all(|problem| !problem.text.contains("restore")));
+    assert!(SetOutage::all(&survey.problems).is_empty());
+    assert!(survey.problems.iter().all(|problem| !problem.text().contains("restore")));
 }
 
 /// One letter for each of the nodes `a:1`, `b:1` and so on.

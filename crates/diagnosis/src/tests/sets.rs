@@ -1,7 +1,7 @@
 //! Verdicts on clusters with several replica sets.
 
 use super::{kinds, map, nodes, volume};
-use crate::{GoalRequest, Kind, NodeStatus, Objection, Survey, Warning};
+use crate::{Finding, GoalRequest, Kind, NodeStatus, Objection, Survey};
 use model::{
     Failures, Member, MemberReport, MoveReport, Node, NodeId, PartitionId, Policy, SetId,
     SetReport, SetsReport, Volume,
@@ -172,7 +172,7 @@ fn problems_are_found_by_set() {
 #[test]
 fn warnings_name_full_busy_and_incomplete_sets_and_stuck_moves() {
     let kinds =
-        |sets: &SetsReport| Vec::from_iter(Warning::of_sets(sets).iter().map(Warning::kind));
+        |sets: &SetsReport| Vec::from_iter(Finding::of_sets(sets).iter().map(Finding::name));
     let mut sets = report(&[A, B]);
     sets.sets[0].partitions = vec![PartitionId(1), PartitionId(2)];
     sets.sets[0].bytes = 1 << 40;

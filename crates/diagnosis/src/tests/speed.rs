@@ -1,7 +1,7 @@
 //! The verdict on speed.
 
 use super::map;
-use crate::{SpeedCause, SpeedReport, Survey, Warning};
+use crate::{Finding, SpeedCause, SpeedReport, Survey};
 use model::{
     VolumeId, Worker, WorkerReport,
     activity::{Activity, Counts, Row, Waits},
@@ -42,7 +42,7 @@ fn causes(callers: &[Counts]) -> Vec<SpeedCause> {
 
 #[test]
 fn a_slow_link_comes_first_unless_the_store_is_idle() {
-    let links = [Warning::HostSlow { host: "host3".to_owned(), millis: 50 }];
+    let links = [Finding::HostSlow { host: "host3".to_owned(), millis: 50 }];
     let idle = SpeedReport::new(&activity(&[]), None, &links);
     assert!(idle.is_idle && idle.causes.is_empty() && idle.advice.notes.is_empty());
     assert_eq!(idle.advice.verdict, "No requests were seen in the last 10s.");
@@ -159,7 +159,7 @@ fn exhausted_processors_are_named_if_requests_wait() {
 fn a_silent_node_and_slow_syncs_are_named() {
     let mut activity = activity(&[uploads(20, 300)]);
     activity.missing_nodes.push("10.0.1.1:6000".to_owned());
-    let slow = Warning::SyncsSlow { host: "host3".to_owned(), millis: 500, peer_millis: 2 };
+    let slow = Finding::SyncsSlow { host: "host3".to_owned(), millis: 500, peer_millis: 2 };
     let causes = SpeedReport::new(&activity, None, &[slow]).causes;
     assert!(matches!(causes[..], [SpeedCause::SilentNode { .. }, SpeedCause::SlowSyncs { .. }]));
     activity.account = "acme".to_owned();
@@ -174,12 +174,12 @@ fn a_silent_node_is_not_mistaken_for_idleness() {
 
 #[test]
 fn the_busiest_caller_is_named_only_if_all_causes_are_ruled_out() {
-    let names_caller = |survey: Option<&Survey>, links: &[Warning]| {
+    let names_caller = |survey: Option<&Survey>, links: &[Finding]| {
         let report = SpeedReport::new(&activity(&[uploads(20, 300)]), survey, links);
         report.advice.verdict.contains("acme:u0")
     };
     let healthy = survey(&[5, 5]);
-    let slow_link = Warning::HostSlow { host: "host3".to_owned(), millis: 50 };
+    let slow_link = Finding::HostSlow { host: "host3".to_owned(), millis: 50 };
     assert!(names_caller(Some(&healthy), &[]));
     assert!(!names_caller(Some(&healthy), &[slow_link]));
     assert!(!names_caller(Some(&survey(&[5, 100])), &[]));

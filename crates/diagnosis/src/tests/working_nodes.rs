@@ -1,11 +1,11 @@
 //! Status, the verdict and "may stop" agree on which nodes work.
 
-use super::{links::servers, nodes, reports};
+use super::{links::servers, nodes, report_of, reports};
 use crate::{
-    NodeStatus, Objection, SafetyLevel, SafetyReport, Survey, Warning, listing_stall_trouble,
-    problems, stall_trouble,
+    Finding, NodeStatus, Objection, Report, SafetyLevel, Survey, daemon_findings,
+    listing_stall_trouble, problems, stall_trouble, unresponsive_disks,
 };
-use model::{NodeId, PartitionId};
+use model::PartitionId;
 use std::{sync::Arc, time::Duration};
 
 /// A survey of three servers, after a change to the second.
@@ -21,7 +21,7 @@ fn stall(node: &mut NodeStatus) {
     node.trouble = stall_trouble(&[PartitionId(1)]);
 }
 
-fn assert_only_node2_may_stop(survey: &Survey, warnings: &[Warning], fault: &str) {
+fn assert_only_node2_may_stop(survey: &Survey, warnings: &[Finding], fault: &str) {
     let verdict = survey.may_stop_with("node3", warnings);
     assert!(verdict.objections.contains(&Objection::Majority { partitions: 3 }), "{fault}");
     let notes = survey.stop_advice_with(&verdict, warnings).notes;
@@ -34,7 +34,8 @@ fn assert_only_node2_may_stop(survey: &Survey, warnings: &[Warning], fault: &str
 fn no_stop_counts_on_a_node_with_a_fault() {
     let healthy = survey_with(|_| ());
     assert!(healthy.keeps_majority_without_any_host(&[]));
-    let slow = [Warning::of_slow_syncs(&healthy.map, NodeId(2), 500, 5).unwrap()];
+    let syncing = survey_with(|node| node.facts.slow_syncs = Some((500, 5)));
+    let slow = daemon_findings(&syncing.map, &syncing.nodes);
     assert_only_node2_may_stop(&healthy, &slow, &slow[0].note().text);
 
     let faults: [fn(&mut NodeStatus); 4] = [
@@ -44,15 +45,17 @@ fn no_stop_counts_on_a_node_with_a_fault() {
         |node| node.disk.as_mut().unwrap().hangs = true,
     ];
     for survey in faults.map(survey_with) {
-        assert_only_node2_may_stop(&survey, &[], &survey.problems[0].text);
+        assert_only_node2_may_stop(&survey, &[], &survey.problems[0].text());
     }
 }
 
 #[test]
 fn no_stop_counts_on_a_disk_that_may_be_hung() {
-    let survey = survey_with(|_| ());
-    let volume = survey.map.volumes.iter().find(|it| it.location.host() == "node2").unwrap();
-    let warnings = Warning::of_unresponsive_disks(&survey.map, &[NodeId(2)], &[volume.id].into());
+    let survey = survey_with(|node| {
+        node.facts.unresponsive_log = true;
+        node.facts.unresponsive_volumes.push(model::VolumeId(3));
+    });
+    let warnings = unresponsive_disks(&survey.map, &survey.nodes);
     assert_eq!(warnings.len(), 2);
     assert_eq!(survey.broken_links_without("node3", &warnings), warnings);
     assert_eq!(survey.broken_links_without("node2", &warnings), []);
@@ -63,15 +66,13 @@ fn no_stop_counts_on_a_disk_that_may_be_hung() {
 
 #[test]
 fn a_stall_leads_the_verdict() {
-    assert_eq!(survey_with(stall).problems[0].kind.name(), "node_stalled");
+    assert_eq!(survey_with(stall).problems[0].name(), "node_stalled");
     let healthy = survey_with(|_| ());
-    let gateway = vec![Warning::of_stalled_gateway("node2:9000".to_owned())];
+    let gateway = vec![Finding::GatewayStalled { gateway: "node2:9000".to_owned() }];
     assert_eq!(healthy.broken_links_without("node3", &gateway), gateway);
     assert_eq!(healthy.broken_links_without("node2", &gateway), []);
-    assert_ne!(SafetyReport::new(&healthy).headline().level, SafetyLevel::Danger);
-    for report in
-        [SafetyReport::new(&survey_with(stall)), SafetyReport::with_warnings(&healthy, gateway)]
-    {
+    assert_ne!(report_of(&healthy).headline().level, SafetyLevel::Danger);
+    for report in [report_of(&survey_with(stall)), Report::with_findings(&healthy, gateway)] {
         assert!(report.advice.verdict.starts_with("A part of the store is stalled"));
         assert_eq!(report.headline().level, SafetyLevel::Danger);
         assert!(report.has_stall());
