@@ -170,7 +170,7 @@ mod tests {
         tokio::spawn(run(control.clone(), move || TwoJobs(counted.clone())));
         sleep(Duration::from_secs(100)).await;
         let warning = control.report("gate:9000").warning().unwrap();
-        assert_eq!(warning.kind(), "worker_failing");
+        assert_eq!(warning.name(), "worker_failing");
         assert!(warning.note().text.ends_with("the job of acme/bad panicked: a broken record"));
         assert!(turns.load(Ordering::Relaxed) > 80);
 

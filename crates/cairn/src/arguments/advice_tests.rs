@@ -8,13 +8,8 @@ use proc_macro2::{TokenStream, TokenTree};
 use std::path::{Path, PathBuf};
 
 /// Paths whose texts are no advice, or are stored and matched by other releases.
-const SKIPPED: [&str; 5] = [
-    "tests",
-    "cairn/src/arguments",
-    "cairn/src/manual",
-    "model/src/error_condition/replica.rs",
-    "python/",
-];
+const SKIPPED: [&str; 5] =
+    ["tests", "cairn/src/arguments", "cairn/src/manual", "model/src/error/rejection.rs", "python/"];
 
 fn source_files(directory: &Path, files: &mut Vec<PathBuf>) {
     for entry in directory.read_dir().unwrap() {
@@ -27,19 +22,24 @@ fn source_files(directory: &Path, files: &mut Vec<PathBuf>) {
     }
 }
 
-/// The string literals outside attributes, and so outside documentation, with continued lines joined.
+/// The string literals outside attributes, and so outside documentation, with continued lines joined. A command of
+/// `diagnosis::Text` appears as it is printed.
 fn literals(tokens: TokenStream, texts: &mut Vec<String>) {
     let mut in_attribute = false;
+    let mut is_command = false;
     for token in tokens {
         match &token {
             TokenTree::Group(group) if !in_attribute || is_error_attribute(group.stream()) => {
                 literals(group.stream(), texts)
             }
             TokenTree::Literal(literal) => {
-                texts.push(literal.to_string().split("\\\n").map(str::trim_start).collect())
+                let text: String = literal.to_string().split("\\\n").map(str::trim_start).collect();
+                let command = format!("`cairn {}`", text.trim_matches('"'));
+                texts.push(if is_command { command } else { text })
             }
             _ => {}
         }
+        is_command = matches!(&token, TokenTree::Ident(name) if name == "Run" || name == "See");
         in_attribute = match &token {
             TokenTree::Punct(sign) => {
                 sign.as_char() == '#' || in_attribute && sign.as_char() == '!'
@@ -91,7 +91,8 @@ fn every_advised_command_is_complete() {
         let name = file.strip_prefix(crates).unwrap().to_string_lossy().into_owned();
         let source = std::fs::read_to_string(&file).unwrap();
         let product = source.split("#[cfg(test)]\nmod tests {").next().unwrap();
-        if SKIPPED.iter().any(|part| name.contains(part)) || !product.contains("`cairn") {
+        let has_commands = product.contains("`cairn") || product.contains("text!(");
+        if SKIPPED.iter().any(|part| name.contains(part)) || !has_commands {
             continue;
         }
         let mut texts = Vec::new();

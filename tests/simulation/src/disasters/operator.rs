@@ -174,7 +174,7 @@ impl Operator {
                             .await
                             .map_err(failed("marking a volume out"))?;
                     }
-                    step.text()
+                    step.text().to_string()
                 }
                 Err(error) => error.to_string(),
             };
