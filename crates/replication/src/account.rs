@@ -115,23 +115,6 @@ pub struct SiteReport {
     pub unusable_keys: Vec<(String, String)>,
 }
 
-/// The end of the problem with a bucket that was created again, while its old replica is being saved.
-pub const SETTING_ASIDE: &str = "the old replica is being set aside";
-
-/// The note of a source whose replica has only the restrictions of some identities.
-pub const HELD_RIGHTS: &str = "new users and rights take effect at the replica once it has all \
-    earlier changes of objects, also the failed ones";
-
-/// The end of a replica's note on an identity that has only the restrictions of its last change.
-pub const PARTLY_CHANGED: &str = "has only the restrictions of its last change at the source";
-
-/// The end of a replica's note on an identity that it does not have yet.
-pub const NOT_ARRIVED: &str =
-    "of the source has not arrived, because it waits for earlier changes of objects";
-
-/// The start of a former source's note on a change that it had not sent.
-pub const UNSENT: &str = "the other site may lack";
-
 /// The result of an [`AccountCall`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AccountReply {

@@ -12,6 +12,7 @@ mod compare;
 mod entry;
 mod error;
 mod locks;
+mod notice;
 mod planner;
 mod revoked;
 mod session;
@@ -23,11 +24,12 @@ pub use entry::{Cipher, Current, Entry, EntryKind, Page};
 pub use error::{ERROR_HEADER, Error, ErrorKind, Result};
 pub use locks::ReplicaLocks;
 pub use model::VersionPosition as Position;
+pub use notice::Notice;
 pub use planner::Planner;
 pub use provider::api::ByteStream;
 pub use revoked::keep_revocations;
 pub use session::Session;
-pub use wire::{HELD_SETTINGS, MAX_INLINE_BYTES, Open};
+pub use wire::{MAX_INLINE_BYTES, Open};
 
 #[cfg(test)]
 mod tests;

@@ -187,13 +187,6 @@ pub enum Call {
     },
 }
 
-/// The start of the warning of a replica that keeps its own storage policy.
-pub const LACKS_POLICY: &str = "the replica's site lacks the storage policy";
-
-/// The warning of a replica that has taken over only the restrictions in its source's settings, because it is behind.
-pub const HELD_SETTINGS: &str = "settings that grant more access take effect at the replica once \
-    it has all earlier changes of objects, also the failed ones";
-
 /// The message of a successful response.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reply {

@@ -10,14 +10,11 @@ use diagnosis::words::format_count;
 use model::sites::{AccountMirror, SharedMark, SharedState, account_remote, is_site_user};
 use operator::ClientExt;
 use replication::{
-    ErrorKind,
+    ErrorKind, Notice,
     account::{Holdings, SiteState},
 };
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::timeout;
-
-/// Precedes the losses in a refusal.
-pub const LOSSES: &str = "It would lose: ";
 
 /// The result of the check.
 #[derive(Default)]
@@ -35,8 +32,8 @@ impl Descent {
         (!self.losses.is_empty()).then(|| {
             format!(
                 "{advice}, or give it up with `cairn replication accept --all -a {account} --from {remote} \
-                 --discard`. {LOSSES}{}",
-                AccountMirror::bounded(self.losses.clone()).join("; ")
+                 --discard`. {}",
+                Notice::WouldLose.about(AccountMirror::bounded(self.losses.clone()).join("; "))
             )
         })
     }

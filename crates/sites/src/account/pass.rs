@@ -22,8 +22,9 @@ use model::sites::{
     AccountMirror, MirrorRole, SharedOutcome, account_remote, account_rule, is_site_user,
 };
 use operator::ClientExt;
-use replication::account::{
-    AccountCall, HELD_RIGHTS, MAX_BUCKETS, MAX_ITEMS, SETTING_ASIDE, SiteState,
+use replication::{
+    Notice,
+    account::{AccountCall, MAX_BUCKETS, MAX_ITEMS, SiteState},
 };
 use s3::settings::mirror::revoked;
 use std::time::Duration;
@@ -82,7 +83,7 @@ impl Passes {
 
     /// Whether the replica's site is saving an old replica, so that a later pass gets further.
     pub fn waits_for_replica(&self) -> bool {
-        self.bucket_problems.iter().any(|problem| problem.ends_with(SETTING_ASIDE))
+        Notice::Recreated.is_in(&self.bucket_problems)
     }
 
     /// What keeps the account from being mirrored whole.
@@ -105,7 +106,7 @@ impl Passes {
             SharedOutcome::Kept(why) => Some(printable(why)),
             _ => None,
         });
-        let held = self.held.is_waiting.then(|| HELD_RIGHTS.to_owned());
+        let held = self.held.is_waiting.then(|| Notice::HeldRights.text());
         held.into_iter()
             .chain(self.bucket_notes.iter().cloned())
             .chain(kept)

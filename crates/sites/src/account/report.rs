@@ -10,10 +10,13 @@ use gateway::{
 };
 use model::{
     DetailsQuery, VersionPosition,
-    sites::{AccountMirror, MAX_MESSAGES, SUSPENDED_HERE, is_site_user},
+    sites::{AccountMirror, MAX_MESSAGES, is_site_user},
 };
 use operator::ClientExt;
-use replication::account::{MAX_BUCKETS, SiteReport, UNSENT};
+use replication::{
+    Notice,
+    account::{MAX_BUCKETS, SiteReport},
+};
 use s3::settings::mirror;
 use std::collections::BTreeSet;
 
@@ -47,13 +50,13 @@ pub async fn of_this_site(
     let mut report = SiteReport::default();
     let cluster = client.cluster();
     let faults = diagnosis::write_problems(&*cluster.map().await?).into_iter();
-    report.problems.extend(faults.map(|problem| problem.text));
+    report.problems.extend(faults.map(|problem| problem.text()));
     if let Verdict::Reduced { .. } | Verdict::Lost { .. } = cluster.survey().await?.health().verdict
     {
         report.notes.push("some data lacks chunks: run `cairn cluster health` there".to_owned());
     }
     report.notes.extend(client.sites().local_changes(account, None).await?);
-    if mirror.notes.iter().any(|note| note.starts_with(UNSENT)) {
+    if Notice::Unsent.is_in(&mirror.notes) {
         report.notes.push(format!(
             "`cairn replication status --all -a {account}` names changes that were never sent"
         ));
@@ -158,7 +161,7 @@ impl Findings {
                 replication.verify().await?;
             }
         }
-        let is_suspended = report.notes.iter().any(|note| note == SUSPENDED_HERE);
+        let is_suspended = Notice::Suspended.is_in(&report.notes);
         *self = Self { problems, notes, is_suspended, compared: damaged };
         Ok(())
     }

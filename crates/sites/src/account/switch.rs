@@ -9,10 +9,7 @@ use super::{
 use crate::replica::roles::{bucket_names, for_buckets};
 use client::{ContainerName, admin::ReplicationStatus};
 use model::sites::{MirrorRole, SharedOutcome};
-use replication::{
-    ErrorKind, HELD_SETTINGS,
-    account::{AccountCall, HELD_RIGHTS},
-};
+use replication::{ErrorKind, Notice, account::AccountCall};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -119,7 +116,7 @@ async fn send_last_revocations(job: &mut AccountJob) -> Result<Option<Problem>> 
     let mut held = Held::default();
     identities::send(job, &mut refused, &mut held, Some(&[])).await?;
     if held.is_waiting {
-        return Ok(Some(Problem(HELD_RIGHTS.to_owned())));
+        return Ok(Some(Problem(Notice::HeldRights.text())));
     }
     Ok(refused.into_values().find_map(|(_, outcome)| match outcome {
         SharedOutcome::Failed(why) => Some(Problem(why.replace(char::is_control, " "))),
@@ -194,7 +191,7 @@ async fn wait_for(
                 )));
             };
             let is_initial = status.comparison.as_ref().is_some_and(|running| running.initial);
-            let lacks_settings = status.warnings.iter().any(|warning| warning == HELD_SETTINGS);
+            let lacks_settings = Notice::HeldSettings.is_in(&status.warnings);
             if status.connected.is_none() || is_initial || lacks_settings || !is_ready(&status) {
                 waiting.push(name);
             }

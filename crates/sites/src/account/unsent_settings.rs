@@ -12,7 +12,7 @@ use client::{Client, Container, ContainerName, Error};
 use gateway::objects::cluster_access::ClusterAccess;
 use model::sites::{AccountMirror, MirrorRole, SharedItem, SharedMark, account_remote, site_user};
 use operator::ClientExt;
-use replication::account::UNSENT;
+use replication::Notice;
 use serde_json::json;
 
 /// Saves the identities of a site that was just fenced, or whose mirror was stopped. Returns a note on each unsent change.
@@ -47,9 +47,7 @@ pub async fn save_identities(job: &AccountJob) -> Result<Vec<String>> {
         changed.push(format!("the settings of bucket {name}"));
     }
     let note = |what| {
-        format!(
-            "{UNSENT} the last change of {what}: repeat it there; a revocation holds only here until then"
-        )
+        Notice::Unsent.about(what) + ": repeat it there; a revocation holds only here until then"
     };
     Ok(AccountMirror::bounded(changed.into_iter().map(note).collect()))
 }

@@ -35,20 +35,13 @@ use model::{
 };
 use operator::ClientExt;
 use replication::{
-    ErrorKind,
-    account::{
-        AccountCall, AccountReply, MAX_BUCKETS, MAX_ITEMS, NOT_ARRIVED, PARTLY_CHANGED, SiteState,
-        UNSENT,
-    },
+    ErrorKind, Notice,
+    account::{AccountCall, AccountReply, MAX_BUCKETS, MAX_ITEMS, SiteState},
     wire::{self, Reply, Request},
 };
 
 /// How often the contact is recorded, in microseconds. It is longer than a gateway's lease, which each write seems to renew.
 const CONTACT_INTERVAL: u64 = 30_000_000;
-
-/// The note of a replica from its new source's first call until the end of that source's first pass.
-const UNCOMPARED_PROPERTIES: &str =
-    "the account's properties have not been compared with the source's yet";
 
 /// Answers a request whose signature is that of the mirror of `account`.
 pub async fn serve(call: &mut S3Call, account: &AccountName) -> S3Result {
@@ -171,7 +164,7 @@ impl SiteCall<'_> {
                 let deleted = self.replicas().fence_deleted(buckets).await?;
                 let note = |name| note_without_source(&self.mirror.account, name);
                 let mut notes = self.set_properties(properties).await?;
-                let lasts = |note: &&String| is_on_partial_change(note) || note.starts_with(UNSENT);
+                let lasts = |note: &&String| is_on_partial_change(note) || Notice::Unsent.is(note);
                 notes.extend(self.mirror.notes.iter().filter(lasts).cloned());
                 notes.extend(deleted.iter().map(note));
                 let notes = AccountMirror::bounded(notes);
@@ -247,10 +240,8 @@ impl SiteCall<'_> {
             mirror.peer = Some(sender.cluster);
             if is_new_source {
                 mirror.problems.clear();
-                if !mirror.discards
-                    && !mirror.notes.iter().any(|note| note == UNCOMPARED_PROPERTIES)
-                {
-                    mirror.notes.insert(0, UNCOMPARED_PROPERTIES.to_owned());
+                if !mirror.discards && !Notice::UncomparedProperties.is_in(&mirror.notes) {
+                    mirror.notes.insert(0, Notice::UncomparedProperties.text());
                     mirror.notes = AccountMirror::bounded(std::mem::take(&mut mirror.notes));
                 }
             }
@@ -351,5 +342,5 @@ fn check_count(count: usize, max: usize) -> Result<()> {
 }
 
 fn is_on_partial_change(note: &str) -> bool {
-    note.ends_with(PARTLY_CHANGED) || note.ends_with(NOT_ARRIVED)
+    Notice::PartlyChanged.is(note) || Notice::NotArrived.is(note)
 }

@@ -14,8 +14,8 @@ use gateway::{Gateway, objects::cluster_access::ClusterAccess, s3::site};
 use model::sites::{BucketChange, Configuration, ContainerSettings, SourceSettings, StatementId};
 use operator::ClientExt;
 use replication::{
-    Entry, ErrorKind, HELD_SETTINGS,
-    wire::{LACKS_POLICY, MAX_BATCH, Reply},
+    Entry, ErrorKind, Notice,
+    wire::{MAX_BATCH, Reply},
 };
 use s3::settings::mirror::{
     self, MergedSettings, RESTRICTING, StoredConfigs, account::Restriction, revoked,
@@ -125,7 +125,7 @@ impl SessionCall<'_> {
         let MergedSettings { documents, source, mut shared_denies, mut warnings } =
             merged.map_err(ReplicaError::rejected)?;
         shared_denies.extend(withheld);
-        warnings.extend(is_held.then(|| HELD_SETTINGS.to_owned()));
+        warnings.extend(is_held.then(|| Notice::HeldSettings.text()));
         warnings.extend(missing_kms_key(client, &container, &documents).await?);
         warnings.extend(spared);
 
@@ -166,7 +166,7 @@ impl SessionCall<'_> {
             if let Some(Some(policy)) = &change.policy
                 && client.cluster().map().await?.policy(policy).is_err()
             {
-                warnings.push(format!("{LACKS_POLICY} {policy}"));
+                warnings.push(Notice::LacksPolicy.about(policy));
                 change.policy = None;
             }
             changes.extend((change != unchanged).then_some(change));

@@ -197,8 +197,7 @@ pub(super) fn is_complete(now: &ReplicationStatus, first: &ReplicationStatus) ->
 /// Whether the target has all changes up to and including `time`.
 fn has_caught_up(status: &ReplicationStatus, time: u64) -> bool {
     let is_idle = status.connected.is_some() && status.queued + status.failed == 0;
-    let lacks_settings =
-        status.warnings.iter().any(|warning| warning == replication::HELD_SETTINGS);
+    let lacks_settings = replication::Notice::HeldSettings.is_in(&status.warnings);
     !lacks_settings && status.complete_up_to.is_some_and(|up_to| up_to > time || is_idle)
 }
 

@@ -12,7 +12,7 @@ use model::{
     ReplicationStatus,
     sites::{AccountMirror, MirrorRole},
 };
-use replication::account::HELD_RIGHTS;
+use replication::Notice;
 use std::time::Duration;
 
 /// The result of comparing a whole account.
@@ -71,7 +71,7 @@ impl Account<'_> {
             self.run_pass(deadline.left()).await?;
             let mirror = self.watch(deadline.left(), |now| !holds_rights(now)).await?;
             self.check_source(&mirror)?;
-            let held = holds_rights(&mirror).then(|| HELD_RIGHTS.to_owned());
+            let held = holds_rights(&mirror).then(|| Notice::HeldRights.text());
             obstacle = mirror.problems.first().cloned().or(held);
         }
         Ok(obstacle)
@@ -97,7 +97,7 @@ impl Account<'_> {
         // The comparisons have waited for the queues, behind which new rights wait, and have repaired what they could.
         let mirror = self.run_whole_pass(deadline.left()).await?;
         let (mut problems, mut notes) = (mirror.problems, mirror.notes);
-        problems.extend(notes.extract_if(.., |note| note == HELD_RIGHTS));
+        problems.extend(notes.extract_if(.., |note| Notice::HeldRights.is(note)));
         let mut buckets = Vec::new();
         for (name, verdict) in results {
             match verdict {
@@ -118,5 +118,5 @@ impl Account<'_> {
 }
 
 fn holds_rights(mirror: &AccountMirror) -> bool {
-    mirror.notes.iter().any(|note| note == HELD_RIGHTS)
+    Notice::HeldRights.is_in(&mirror.notes)
 }

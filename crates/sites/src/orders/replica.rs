@@ -5,14 +5,13 @@ use super::{
     health::SiteHealth,
     waiting::Result,
 };
-use crate::account::descent::LOSSES;
 use diagnosis::words::format_count;
 use model::{
     DocumentKind, Frozen,
     sites::{AccountMirror, MirrorRole},
 };
 use operator::ClientExt;
-use replication::account::{NOT_ARRIVED, PARTLY_CHANGED};
+use replication::Notice;
 use std::time::Duration;
 
 /// How long a failover waits for the old site to report its fence. Writes are taken meanwhile.
@@ -55,7 +54,7 @@ impl Account<'_> {
         if let (Some(refusal), false) = (&refusal, discard) {
             return Err(self.conflict(refusal));
         }
-        let losses = refusal.and_then(|text| Some(text.split_once(LOSSES)?.1.to_owned()));
+        let losses = refusal.as_deref().and_then(|text| Notice::WouldLose.subject(text));
         if plan {
             let mut steps = self.accept_plan(stored.as_ref(), remote, discard).await?;
             steps.extend(losses.map(|losses| format!("would lose: {losses}")));
@@ -259,9 +258,9 @@ impl Account<'_> {
             ));
         }
         for note in &mirror.notes {
-            if note.ends_with(PARTLY_CHANGED) {
+            if Notice::PartlyChanged.is(note) {
                 lines.push(format!("{note}: set its rights again after the failover"));
-            } else if note.ends_with(NOT_ARRIVED) {
+            } else if Notice::NotArrived.is(note) {
                 lines.push(format!("{note}: create it again after the failover"));
             }
         }

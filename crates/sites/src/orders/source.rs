@@ -13,7 +13,7 @@ use model::{
     sites::{AccountMirror, MirrorRole},
 };
 use operator::ClientExt;
-use replication::account::SETTING_ASIDE;
+use replication::Notice;
 use std::time::Duration;
 
 /// A gateway notices within this time that a mirror is gone, and starts no more rules.
@@ -39,8 +39,7 @@ impl Account<'_> {
     pub(super) async fn run_whole_pass(&self, timeout: Duration) -> Result<AccountMirror> {
         let deadline = Deadline::after(timeout);
         self.run_pass(timeout).await?;
-        let has_ended =
-            |now: &AccountMirror| !now.problems.iter().any(|it| it.ends_with(SETTING_ASIDE));
+        let has_ended = |now: &AccountMirror| !Notice::Recreated.is_in(&now.problems);
         let mirror = self.watch(deadline.left(), has_ended).await?;
         self.check_source(&mirror)?;
         Ok(mirror)

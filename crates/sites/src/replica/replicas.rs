@@ -9,7 +9,7 @@ use futures::future::try_join_all;
 use gateway::{Gateway, objects::cluster_access::ClusterAccess};
 use model::sites::{AccountMirror, BucketChange, Contents, SharedOutcome, is_site_user, site_user};
 use operator::ClientExt;
-use replication::account::{MAX_BUCKETS, SETTING_ASIDE};
+use replication::{Notice, account::MAX_BUCKETS};
 use s3::settings::mirror::NEW_REPLICA;
 use std::collections::BTreeSet;
 
@@ -96,16 +96,18 @@ impl Replicas<'_> {
     /// Leaves the saving of an old replica to the account's job, because it may take long.
     async fn request_setting_aside(&self, name: &ContainerName) -> Result<SharedOutcome, Error> {
         let MirroredBuckets { client, mirror } = self.buckets;
-        let warnings = vec![SETTING_ASIDE.to_owned()];
+        let warnings = vec![Notice::SettingAside.text()];
         self.buckets.change(name, BucketChange::Report { warnings, shared_denies: None }).await?;
         // A request that is being served may have passed the bucket. The source asks again.
         let request =
             |mirror: &mut AccountMirror| mirror.requested = mirror.requested.max(mirror.served + 1);
         let why = match client.sites().update_ordered(mirror, &request).await?.problems.first() {
-            Some(problem) => format!("its old replica cannot be set aside: {problem}"),
-            None => SETTING_ASIDE.to_owned(),
+            Some(problem) => format!(
+                "bucket {name} was created again, and its old replica cannot be set aside: {problem}"
+            ),
+            None => Notice::Recreated.about(format_args!("bucket {name}")),
         };
-        Ok(SharedOutcome::Failed(format!("bucket {name} was created again, and {why}")))
+        Ok(SharedOutcome::Failed(why))
     }
 
     /// Fails for each of the source's read-only buckets whose name a bucket here has too. Nothing compares the two.

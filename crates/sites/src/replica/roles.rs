@@ -12,7 +12,7 @@ use model::{
     sites::{AccountMirror, BucketChange, account_remote, is_site_user, site_user},
 };
 use operator::ClientExt;
-use replication::account::SETTING_ASIDE;
+use replication::Notice;
 use s3::settings::mirror::{StoredConfigs, revoked};
 
 /// Maximum number of buckets that are read or changed concurrently.
@@ -168,7 +168,7 @@ impl MirroredBuckets<'_> {
         let user = &site_user(account)?;
         let set_aside = |name: ContainerName| async move {
             let site = self.client.replication(account, &name).site().await?;
-            if !site.warnings.iter().any(|warning| warning == SETTING_ASIDE) {
+            if !Notice::SettingAside.is_in(&site.warnings) {
                 return Ok(());
             }
             let bucket = unsent::FormerSource {

@@ -5,7 +5,10 @@ use crate::api::error::Result;
 use client::types::Hash;
 use model::sites::{AccountMirror, SharedChange, SharedMark, SharedName, SharedOutcome};
 use operator::ClientExt;
-use replication::account::{AccountReply, MAX_ITEMS, NOT_ARRIVED, PARTLY_CHANGED, fingerprint};
+use replication::{
+    Notice,
+    account::{AccountReply, MAX_ITEMS, fingerprint},
+};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl SiteCall<'_> {
@@ -51,19 +54,19 @@ impl SiteCall<'_> {
         &mut self,
         mut outcomes: BTreeMap<SharedName, &SharedOutcome>,
     ) -> Result<()> {
-        let not_arrived = |name: &SharedName| format!("{name} {NOT_ARRIVED}");
+        let not_arrived = |name: &SharedName| Notice::NotArrived.about(name);
         let outdated = BTreeSet::from_iter(outcomes.keys().map(not_arrived));
         let mut notes = Vec::new();
         for state in self.client.sites().shared(&self.mirror.account).await? {
             outcomes.remove(&state.name);
             if state.mark.is_some_and(|mark| mark.source == SharedMark::UNKNOWN) {
-                notes.push(format!("{} {PARTLY_CHANGED}", state.name));
+                notes.push(Notice::PartlyChanged.about(&state.name));
             }
         }
         outcomes.retain(|_, outcome| **outcome == SharedOutcome::Held);
         notes.extend(outcomes.keys().map(not_arrived));
         let is_current =
-            |note: &&String| !note.ends_with(PARTLY_CHANGED) && !outdated.contains(*note);
+            |note: &&String| !Notice::PartlyChanged.is(note) && !outdated.contains(*note);
         let others = self.mirror.notes.iter().filter(is_current);
         notes.extend(others.cloned());
         let notes = AccountMirror::bounded(notes);

@@ -1,7 +1,7 @@
 //! Applies the account properties that the other site of a mirror sends. Properties of this site that may be newer are
 //! saved first.
 
-use super::{SiteCall, UNCOMPARED_PROPERTIES};
+use super::SiteCall;
 use crate::{account::swift_grants, api::error::Result, replica::unsent};
 use client::Properties;
 use model::{
@@ -9,7 +9,7 @@ use model::{
     sites::{AccountMirror, SHARED_GRANTS},
 };
 use operator::ClientExt;
-use replication::account::UNSENT;
+use replication::Notice;
 use s3::settings::mirror::revoked;
 
 /// The properties through which an account grants reads.
@@ -24,9 +24,8 @@ type ClientResult<T> = std::result::Result<T, client::Error>;
 impl SiteCall<'_> {
     /// Saves the account's properties once, and returns the note that says so.
     async fn save_properties(&self, own: &Properties) -> ClientResult<Option<String>> {
-        let note = format!(
-            "{UNSENT} the last change of the account's properties, such as a new temp URL key: compare them there"
-        );
+        let note = Notice::Unsent
+            .about("the account's properties, such as a new temp URL key: compare them there");
         if self.mirror.notes.contains(&note) {
             return Ok(None);
         }
@@ -75,7 +74,7 @@ impl SiteCall<'_> {
         let mut notes = Vec::new();
         // Nothing records which site has changed them last. A former source may also have removed its last one.
         let may_be_newer = own != sent && (!own.is_empty() || self.mirror.former_term.is_some());
-        if may_be_newer && self.mirror.notes.iter().any(|note| note == UNCOMPARED_PROPERTIES) {
+        if may_be_newer && Notice::UncomparedProperties.is_in(&self.mirror.notes) {
             notes.extend(self.save_properties(&own).await?);
         }
         let shared = revoked::of_properties(&sent);

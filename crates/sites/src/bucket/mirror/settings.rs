@@ -10,7 +10,7 @@ use model::{
     sites::{AccountMirror, BucketChange, account_remote},
 };
 use provider::api::ApiClient;
-use replication::{HELD_SETTINGS, Session, wire::LACKS_POLICY};
+use replication::{Notice, Session};
 use s3::settings::mirror::{self, account::Restriction};
 
 /// Has the replica take over the settings. A later change of them ends the turn.
@@ -54,9 +54,7 @@ pub async fn send(
     // After a switch, these restrictions are no longer this site's own.
     if let Some(ids) = &mut sent_ids {
         ids.insert(id);
-        if let Some(policy) =
-            policy.filter(|_| warnings.iter().any(|it| it.starts_with(LACKS_POLICY)))
-        {
+        if let Some(policy) = policy.filter(|_| Notice::LacksPolicy.is_in(&warnings)) {
             ids.remove(&Restriction::StoragePolicy(policy).id());
         }
     }
@@ -64,7 +62,7 @@ pub async fn send(
         Some(ids) if ids != replication.site().await?.shared_denies => Some(ids),
         _ => None,
     };
-    let is_held = is_behind && warnings.iter().any(|warning| warning == HELD_SETTINGS);
+    let is_held = is_behind && Notice::HeldSettings.is_in(&warnings);
     if warnings != status.warnings || shared_denies.is_some() {
         change(source, BucketChange::Report { warnings, shared_denies }).await?;
     }
