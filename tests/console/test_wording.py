@@ -10,31 +10,44 @@ from support.store import Store
 CRATES = Path(__file__).parents[2] / "crates"
 
 # Only commands print these files' messages.
-FOR_TERMINALS = {"outage/cluster.rs", "outage/servers.rs"}
+FOR_TERMINALS = {"goal/refusal.rs", "outage/cluster.rs", "outage/servers.rs"}
 
 
 def literals(path):
-    """The string literals of a Rust file, without its comments and tests."""
+    """The string literals of a Rust file, without its comments, its tests and the commands in `text!`."""
     code = re.sub(r"(?m)^\s*//.*|'\"'", "", path.read_text().partition("#[cfg(test)]\nmod tests {")[0])
-    return [re.sub(r"\\\n\s*", "", text) for text in re.findall(r'"((?:[^"\\]|\\.)*)"', code, re.S)]
+    found = re.findall(r'((?:Run|See)\s+)?"((?:[^"\\]|\\.)*)"', code, re.S)
+    return [re.sub(r"\\\n\s*", "", text) for is_command, text in found if not is_command]
 
 
-def test_each_flag_in_the_advice_has_words_for_a_browser():
-    """A message that names a flag outside of a command needs a phrase in the console's `wording.rs`."""
-    phrases = [text.replace("{}", "\0") for text in literals(CRATES / "console/src/wording.rs")]
-    phrases = [phrase for phrase in phrases if FLAG.search(phrase)]
-    advice, unknown = CRATES / "diagnosis/src", []
+def test_advice_names_flags_only_in_whole_commands():
+    """The console shows these sentences as they are, and its reader has no command to add a flag to."""
+    advice, faults = CRATES / "diagnosis/src", []
     for path in advice.rglob("*.rs"):
-        if path.relative_to(advice).as_posix() in FOR_TERMINALS or "tests" in str(path.relative_to(advice)):
+        name = path.relative_to(advice).as_posix()
+        if name in FOR_TERMINALS or "tests" in name:
             continue
         for text in literals(path):
-            rest = re.sub(r"\{\w*\}", "\0", text)
-            for phrase in phrases:
-                rest = rest.replace(phrase, "")
-            is_part_of_command = re.fullmatch(r"cairn .*|( ?--[a-z-]+( \0| [A-Z]+)?\0?)+|\0 --policy \0", rest)
-            if FLAG.search(re.sub("`[^`]*`", "", rest)) and not is_part_of_command:
-                unknown.append(text)
-    assert not unknown
+            prose = re.sub(r"\{\w*\}", "\0", re.sub("`cairn [^`]*`", "", text))
+            is_part_of_command = re.fullmatch(r"cairn .*|( ?--[a-z-]+( \0| [A-Z]+)?\0?)+|\0 --policy \0", prose)
+            if FLAG.search(prose) and not is_part_of_command:
+                faults.append(f"{name}: {text}")
+    assert not faults
+
+
+def test_a_refused_goal_names_the_fields_of_the_form(store):
+    operator = ConsoleSession(store, None, "")
+    operator.params = {}
+    store.cairn("cluster", "health", "--wait", "1m")
+    for link, advice, field in [
+        ("redundancy?hosts=1&disks=2", 'Possible now: "Lost hosts" 0 and "Further lost disks" 2, with "Count', "hosts"),
+        ("redundancy?hosts=0&disks=15", 'Possible now: "Lost hosts" 0', "disks"),
+        ("redundancy?hosts=0&disks=2", 'or tick "Count volumes as disks"', "force"),
+    ]:
+        page = load(operator, link)
+        assert advice in page.prose and not FLAG.search(page.prose), page.prose
+        [invalid] = re.findall(r"<input[^>]*aria-invalid[^>]*>", page.html)
+        assert f'name="{field}"' in invalid, link
 
 
 def test_no_page_of_an_operator_names_a_flag_or_a_login_key(store):

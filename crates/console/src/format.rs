@@ -1,6 +1,5 @@
 //! Human-readable sizes, times and counts.
 
-use crate::wording::for_browser;
 pub use diagnosis::words::{format_bytes, format_count, format_duration, format_number};
 use jiff::Timestamp;
 
@@ -45,8 +44,6 @@ pub fn used_percent(capacity: u64, free: u64) -> u64 {
 
 /// Capitalizes a clause and ends it with a full stop.
 pub fn sentence(text: &str) -> String {
-    // Afterwards, the capital letter and the full stop would hide or extend a phrase.
-    let text = &*for_browser(text);
     let end = if text.ends_with(['.', '?']) { "" } else { "." };
     capitalize(text) + end
 }

@@ -10,7 +10,6 @@
 //! - `forms`: shows the error of any refused form on its page, and keeps the input.
 //! - `reply`, `failure`: responses. `assets`: the style sheet, the script and the icon.
 //! - `markup`, `format`, `links`, `navigation`, `sign`, `topology`: pure functions.
-//! - `wording`: rewords messages that name flags of the command line.
 //! - `health_cache`: the cached cluster report that all operators share.
 #![forbid(unsafe_code)]
 
@@ -37,6 +36,5 @@ mod session;
 mod sign;
 mod topology;
 mod transfer;
-mod wording;
 
 pub use serve::handler;

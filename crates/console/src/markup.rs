@@ -1,6 +1,5 @@
 //! Renders user-supplied text as HTML: markup is escaped, and invisible characters are spelled out.
 
-use crate::wording::for_browser;
 use askama::filters::HtmlSafe;
 use std::fmt;
 
@@ -88,7 +87,6 @@ pub fn plain_name(text: &str) -> String {
 
 /// Renders a sentence that may contain names. Text between backticks becomes code.
 pub fn prose(text: &str) -> Markup {
-    let text = for_browser(text);
     let (mut markup, mut backticks_left) = (Markup::default(), text.matches('`').count() / 2 * 2);
     for c in text.chars() {
         if c == '`' && backticks_left > 0 {

@@ -2,9 +2,11 @@
 
 mod hardware;
 mod plan;
+mod refusal;
 mod status;
 
 pub use plan::{GoalPlan, GoalRequest};
+pub use refusal::{GoalRefusal, GoalRemedy};
 pub use status::GoalStatus;
 
 use crate::{Survey, WorkerHealth, leaders};

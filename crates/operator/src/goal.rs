@@ -18,7 +18,7 @@ impl Cluster {
     /// [`Error::Conflict`] if the goal is impossible. The message names what is missing, and the nearest possible goal.
     #[boxed]
     pub async fn plan_goal(&self, request: &GoalRequest) -> Result<GoalPlan, Error> {
-        Ok(self.count(CENSUS_TIMEOUT).await?.goal_plan(request)?)
+        Ok(self.count(CENSUS_TIMEOUT).await?.goal_plan(request).map_err(model::Error::from)?)
     }
 
     /// Sets a goal as planned. New objects follow it at once, and stored objects are re-encoded in the background.

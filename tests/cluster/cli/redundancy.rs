@@ -29,7 +29,7 @@ fn goal_is_planned_set_and_reached_across_a_restart() {
         let plan = shell.json(&format!("redundancy set {flags}"));
         assert!(plan["applied"] == false && plan["bytes_to_rewrite"] == CHUNKED_BYTES, "{plan}");
     }
-    shell.assert_prints("redundancy set --plan", "only --force sets this goal");
+    assert!(shell.run("redundancy set --plan").stderr.contains("only --force sets this goal"));
     shell.run("redundancy show --wait 1m").assert_error(5, &["cairn redundancy set"]);
 
     assert_eq!(shell.json("worker set reencode --pause 1h")["worker"], "reencode");
@@ -48,7 +48,9 @@ fn goal_is_planned_set_and_reached_across_a_restart() {
     shell.assert_prints("policy list", "replaced by STANDARD");
     shell.run("redundancy set --policy SINGLE").assert_error(2, &["name STANDARD"]);
 
-    shell.text("worker set reencode --resume");
+    let below_goal = shell.store.follow("below_goal");
+    shell.store.follow("reencode_stuck").run("worker set reencode").until_healthy();
+    below_goal.by_hand("wait while Cairn re-encodes", || ()).until_healthy();
     shell.assert_prints("redundancy show --wait 2m", "But some volumes share a disk");
     shell.run("redundancy set --host-failures 0").assert_error(2, &["reduces redundancy", "--yes"]);
     shell.assert_prints("object explain films old", "any 2 volumes");

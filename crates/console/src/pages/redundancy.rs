@@ -11,7 +11,12 @@ use crate::{
 };
 use askama::Template;
 use client::{ErrorKind, admin::Failures};
-use operator::{Advice, GoalPlan, GoalRequest, Warning};
+use diagnosis::{GoalRefusal, GoalRemedy};
+use operator::{Advice, GoalPlan, GoalRequest};
+use std::time::Duration;
+
+/// How long setting a goal waits for a new census.
+const CENSUS_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Template)]
 #[template(path = "redundancy.html")]
@@ -45,14 +50,27 @@ impl From<Advice> for GoalText {
     }
 }
 
-/// Assigns the refusal of a goal to the field that would make it possible.
-fn at_field(refusal: model::Error) -> ConsoleError {
-    let field = match &refusal.message {
-        message if message.contains("share a disk") => "force",
-        message if message.split(". ").next().is_some_and(|need| need.contains("host")) => "hosts",
-        _ => "disks",
+/// Words the refusal of a goal for the form, and assigns it to the field that would make the goal possible.
+fn at_field(GoalRefusal { mut error, remedy }: GoalRefusal, goal: &GoalRequest) -> ConsoleError {
+    let (field, advice) = match remedy {
+        Some(GoalRemedy::Nearest { failures: Failures { hosts, disks }, force, .. }) => {
+            let has_fewer_hosts = goal.failures.is_some_and(|asked| hosts < asked.hosts);
+            let force = if force { r#", with "Count volumes as disks""# } else { "" };
+            (
+                if has_fewer_hosts { "hosts" } else { "disks" },
+                format!(
+                    r#". Possible now: "Lost hosts" {hosts} and "Further lost disks" {disks}{force}"#
+                ),
+            )
+        }
+        Some(GoalRemedy::Force) => ("force", r#", or tick "Count volumes as disks""#.into()),
+        Some(GoalRemedy::MoreDiskFailures) => {
+            ("disks", r#", or raise "Further lost disks""#.into())
+        }
+        None => ("disks", String::new()),
     };
-    ConsoleError::from(refusal).at(field)
+    error.message += &advice;
+    ConsoleError::from(error).at(field)
 }
 
 fn requested_goal(request: &UserRequest) -> Result<GoalRequest> {
@@ -72,23 +90,22 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     let present = statuses.first().map(|status| status.failures);
     // Once there is a goal, the page shows a plan only on request.
     let plan = (goal.failures.is_some() || statuses.is_empty()).then_some(plan);
-    let is_shared_disk = |warning| matches!(warning, &Warning::SharedDisk { .. });
     let render = |plan: GoalPlan| (plan.advice().into(), plan.epoch);
-    let mut refusal = plan.as_ref().and_then(|plan| plan.as_ref().err().cloned());
+    let mut refusal = plan.clone().and_then(|plan| plan.err()).map(|it| at_field(it, &goal));
     let page = RedundancyPage {
         goals: statuses.iter().map(|status| (status.advice().into(), status.permille())).collect(),
         failures: goal.failures.or(planned).or(present).unwrap_or(Failures { hosts: 0, disks: 2 }),
         force: goal.force,
-        shares_disks: snapshot.safety.warnings.iter().any(is_shared_disk),
+        shares_disks: snapshot.safety.shared_disk().is_some(),
         is_recommended: goal.failures.is_none(),
         refusal: refusal
             .take_if(|_| goal.failures.is_none())
-            .map(|refusal| prose(&sentence(&refusal.message))),
+            .map(|refusal| prose(&sentence(&refusal.text))),
         plan: plan.and_then(|plan| plan.ok()).map(render),
     };
     let reply = reply::page(Section::Redundancy, "Redundancy", &page)?;
     Ok(match refusal {
-        Some(refusal) => reply.with_refusal(at_field(refusal)),
+        Some(refusal) => reply.with_refusal(refusal),
         None => reply,
     })
 }
@@ -96,7 +113,8 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
 /// Sets the goal, unless the cluster has changed since the operator saw the plan.
 pub async fn change(request: &UserRequest) -> HandlerResult {
     let cluster = request.cluster();
-    let plan = cluster.plan_goal(&requested_goal(request)?).await?;
+    let (goal, survey) = (requested_goal(request)?, cluster.count(CENSUS_TIMEOUT).await?);
+    let plan = survey.goal_plan(&goal).map_err(|refusal| at_field(refusal, &goal))?;
     if plan.epoch != request.required::<u64>("epoch")? {
         request.state.health_cache.invalidate().await;
         let message = "the cluster has changed since this plan was made: show the plan again";

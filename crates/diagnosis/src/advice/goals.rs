@@ -38,7 +38,8 @@ impl GoalPlan {
         notes.push(note("work", self.work_text(), None));
         notes.extend(locked_note(self.locked_objects, self.locked_bytes));
         notes.extend(replaces_note(policy, &self.replaces));
-        notes.extend(omits_note(&self.omits, "add"));
+        let flags = self.flags();
+        notes.extend(omits_note(&self.omits, &flags));
         notes.extend(metadata_note(self.voters));
         if let Some(previous) = self.previous.filter(|previous| !implies(*failures, *previous)) {
             let text = format!("this gives up the present goal, to {}", goal_text(previous));
@@ -61,19 +62,26 @@ impl GoalPlan {
         }
         for name in &self.blocking {
             let text = format!("{name} needs the volumes that leave, and will block their drain");
-            let step = format!("add --include {name}, or repeat this command with --policy {name}");
+            let step = format!(
+                "cover it with `cairn redundancy set {flags} --include {name}`, or give it a goal of its own"
+            );
             notes.push(note("warning", text, step));
         }
         if self.shared_disks {
             let text = "some volumes share a disk, but the plan counts each as a disk";
-            let step = "give each volume its own disk; until then, only --force sets this goal";
-            notes.push(note("warning", text.to_owned(), step.to_owned()));
+            notes.push(note(
+                "warning",
+                text.to_owned(),
+                "give each volume its own disk".to_owned(),
+            ));
         }
         if !self.unavailable.is_empty() {
             let volumes = volume_list(&self.unavailable);
             let text = format!("the plan counts on {volumes}, now down or locked");
-            let step = "leave out each volume that will not return with --without ID";
-            notes.push(note("warning", text, step.to_owned()));
+            let step = format!(
+                "leave out each volume that will not return: `cairn redundancy set {flags} --without ID`"
+            );
+            notes.push(note("warning", text, step));
         }
         Advice { verdict: format!("Goal: {policy} objects {}.", goal_text(*failures)), notes }
     }
@@ -144,11 +152,8 @@ impl GoalStatus {
         notes.extend(self.warnings.iter().filter(adds_news).map(|it| it.note_in(&context, "")));
         notes.extend(locked_note(self.locked_objects, self.locked_bytes));
         notes.extend(replaces_note(&self.policy, &self.replaces));
-        let command = format!(
-            "run cairn redundancy set {}",
-            goal_flags(&self.policy, self.failures, self.shared_disks)
-        );
-        notes.extend(omits_note(&self.omits, &command));
+        let flags = goal_flags(&self.policy, self.failures, self.shared_disks);
+        notes.extend(omits_note(&self.omits, &flags));
         let uncounted = sizes(&[
             (self.inline_bytes, "of small objects that are in the metadata until they are packed"),
             (self.upload_bytes, "of open multipart uploads"),
@@ -243,12 +248,13 @@ fn replaces_note(policy: &PolicyName, replaces: &BTreeSet<PolicyName>) -> Option
     (!replaces.is_empty()).then(|| note("replaces", text, None))
 }
 
-/// `action` precedes the options that would cover the omitted policies.
-fn omits_note(omits: &BTreeMap<PolicyName, u64>, action: &str) -> Option<Note> {
+/// `flags` select the goal.
+fn omits_note(omits: &BTreeMap<PolicyName, u64>, flags: &str) -> Option<Note> {
     let describe = |(name, bytes): (_, &u64)| format!("{} under {name}", format_bytes(*bytes));
     let text = Vec::from_iter(omits.iter().map(describe)).join(", ");
-    let flags = Vec::from_iter(omits.keys().map(|name| format!("--include {name}"))).join(" ");
-    (!omits.is_empty()).then(|| note("omits", text, format!("to cover them, {action} {flags}")))
+    let includes = String::from_iter(omits.keys().map(|name| format!(" --include {name}")));
+    let step = format!("to cover them, run `cairn redundancy set {flags}{includes}`");
+    (!omits.is_empty()).then(|| note("omits", text, step))
 }
 
 fn metadata_note(voters: usize) -> Option<Note> {

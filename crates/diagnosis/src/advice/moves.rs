@@ -120,9 +120,7 @@ impl Survey {
             let wait = text!(Say "wait for the re-encoding with ", Run "redundancy show --wait 1d");
             return (plan.bytes_to_rewrite > 0).then_some(wait);
         }
-        let mut flags = goal_flags(&plan.policy, plan.failures, plan.shared_disks);
-        flags.extend(request.without.iter().map(|id| format!(" --without {id}")));
-        flags.extend(request.include.iter().map(|name| format!(" --include {name}")));
+        let flags = plan.flags();
         let outcome = match plan.method.parity() {
             0 => "without redundancy".to_owned(),
             losses => format!("to survive the loss of {}", format_count(losses as u64, "disk")),

@@ -1,10 +1,10 @@
 //! The effect of a goal, before it is set.
 
-use super::{STANDARD, goal_flags, hardware::Hardware, implies};
+use super::{GoalRefusal, GoalRemedy, STANDARD, goal_flags, hardware::Hardware, implies};
 use crate::{Survey, domain, health::is_target, volumes_in};
 use model::{
-    Class, Encoding, Error, ErrorKind, Failures, Goal, Goals, Method, Policy, PolicyName,
-    StoredData, Subject, Volume, VolumeId, Worker,
+    Class, Encoding, Error, Failures, Goal, Goals, Method, Policy, PolicyName, StoredData, Volume,
+    VolumeId, Worker,
 };
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -99,9 +99,23 @@ pub struct GoalPlan {
     pub voters: usize,
     /// The epoch of the cluster map for which the plan is valid.
     pub epoch: u64,
+    #[serde(skip)]
+    request: GoalRequest,
 }
 
 impl GoalPlan {
+    /// The options with which `cairn redundancy set` makes this plan.
+    pub(crate) fn flags(&self) -> String {
+        let GoalRequest { class, without, include, .. } = &self.request;
+        let mut flags = goal_flags(&self.policy, self.failures, self.shared_disks);
+        if let Some(class) = class {
+            flags += &format!(" --volume-class {}", class_name(class.as_ref()));
+        }
+        flags.extend(without.iter().map(|name| format!(" --without {name}")));
+        flags.extend(include.iter().map(|name| format!(" --include {name}")));
+        flags
+    }
+
     /// Whether the plan lowers the present goal, or the redundancy of stored data.
     pub fn weakens(&self) -> bool {
         self.weakened_bytes > 0
@@ -113,8 +127,8 @@ impl Survey {
     /// The effect of setting a goal. The survey must have the status of the nodes.
     ///
     /// # Errors
-    /// A conflict if the goal is impossible. The message names what is missing, and the nearest possible goal.
-    pub fn goal_plan(&self, request: &GoalRequest) -> Result<GoalPlan, Error> {
+    /// A conflict if the goal is impossible. It names what is missing, and the nearest possible goal.
+    pub fn goal_plan(&self, request: &GoalRequest) -> Result<GoalPlan, GoalRefusal> {
         self.check_ready_for_goals()?;
         let goals = self.goals();
         let (mut goal, base) = self.draft_goal(request, &goals)?;
@@ -137,30 +151,32 @@ impl Survey {
             .unwrap_or_default();
         let failures = goal.failures;
         let code = hardware.code_for(&goal, base.method).map_err(|missing| {
-            let possible = match recommendation(&hardware, &goal, Some(failures), base.method) {
-                Some(nearest) => format!(
-                    "Possible now: {}",
-                    goal_flags(&goal.policy, nearest, hardware.shares_disks())
-                ),
-                None => "Add disks first".to_owned(),
-            };
-            conflict(format!("this goal needs {missing}. {possible}"))
+            let nearest = recommendation(&hardware, &goal, Some(failures), base.method);
+            let remedy = nearest.map(|failures| GoalRemedy::Nearest {
+                policy: goal.policy.clone(),
+                failures,
+                force: failures.disks > 0 && hardware.shares_disks(),
+            });
+            let advice = if remedy.is_none() { ". Add disks first" } else { "" };
+            GoalRefusal::conflict(format!("this goal needs {missing}{advice}"), remedy)
         })?;
         let shared_disks = failures.disks > 0 && hardware.shares_disks();
         if shared_disks && !request.force {
-            return Err(conflict(format!(
+            let message = format!(
                 "some volumes share a disk, so objects may not survive the loss of {failures}. Give each \
-                 volume its own disk, or pass --force to count volumes as disks"
-            )));
+                 volume its own disk"
+            );
+            return Err(GoalRefusal::conflict(message, Some(GoalRemedy::Force)));
         }
 
         let method = code.method;
         if !goals.allows_encoding(&self.map, Encoding { method, class }) {
-            return Err(conflict(format!(
-                "the code for this goal, {method}, is below the cluster's minimum parity of {}: raise \
-                 --disk-failures, or lower the minimum with `cairn cluster set --min-parity NUMBER`",
+            let message = format!(
+                "the code for this goal, {method}, is below the cluster's minimum parity of {}: lower \
+                 the minimum with `cairn cluster set --min-parity NUMBER`",
                 goals.min_parity
-            )));
+            );
+            return Err(GoalRefusal::conflict(message, Some(GoalRemedy::MoreDiskFailures)));
         }
         let count = self.goal_count(self.stored(), &goal, method, class);
         let encoded =
@@ -220,6 +236,7 @@ impl Survey {
             epoch: self.map.epoch,
             policy: goal.policy.clone(),
             replaces: goal.replaces.clone(),
+            request: request.clone(),
         })
     }
 
@@ -278,15 +295,15 @@ impl Survey {
     }
 
     pub(super) fn check_class(&self, class: Option<&Class>) -> Result<(), Error> {
-        let name = class.map_or("none".to_owned(), ToString::to_string);
+        let name = class_name(class);
         let problem = match self.pool(class).next().map(Volume::is_remote) {
             Some(false) => return Ok(()),
             Some(true) => "is at a provider, whose redundancy Cairn does not control",
             None => "has no volumes",
         };
         Err(Error::invalid(format!(
-            "the volume class {name} {problem}: choose a class of disks with --volume-class; \
-             `cairn volume list` shows them"
+            "the volume class {name} {problem}: choose a class of disks with \
+             `cairn redundancy set --volume-class CLASS`; `cairn volume list` shows them"
         )))
     }
 
@@ -317,6 +334,6 @@ fn recommendation(
     Some(kept.filter(|kept| !implies(recommended, *kept)).unwrap_or(recommended))
 }
 
-fn conflict(message: String) -> Error {
-    Error::new(ErrorKind::Conflict, Subject::Policy, message)
+fn class_name(class: Option<&Class>) -> String {
+    class.map_or("none".to_owned(), ToString::to_string)
 }

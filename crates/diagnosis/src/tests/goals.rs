@@ -61,8 +61,8 @@ fn data_of(report: &mut PartitionReport) -> &mut StoredData {
 }
 
 fn plan(survey: &Survey, hosts: u8, disks: u8) -> Result<GoalPlan, Error> {
-    survey
-        .goal_plan(&GoalRequest { failures: Some(Failures { hosts, disks }), ..Default::default() })
+    let request = GoalRequest { failures: Some(Failures { hosts, disks }), ..Default::default() };
+    Ok(survey.goal_plan(&request)?)
 }
 
 /// The cluster after a goal was set and reached.

@@ -150,7 +150,7 @@ fn a_goal_plan_omits_only_a_set_that_is_sure_to_leave() {
             ..Default::default()
         })
     };
-    let message = plan_without(&["host6"]).unwrap_err().message;
+    let message = plan_without(&["host6"]).unwrap_err().error.message;
     assert!(message.contains("one replica set has 3 on hosts that share a name"), "{message}");
     assert_eq!(plan_without(&["host4", "host5", "host6"]).unwrap().voters, 3);
 }

@@ -207,7 +207,8 @@ impl WorkloadClient {
         let mut request = GoalRequest::default();
         request.failures = Some(Failures { hosts, disks: 0 });
         request.force = true;
-        let Err(error) = survey.goal_plan(&request) else { return true };
+        let Err(refusal) = survey.goal_plan(&request) else { return true };
+        let error = refusal.error;
         self.history.observer().note(format_args!("the goal is refused: {error}"));
         if error.to_string().contains("metadata nodes") {
             self.history.observer().count("goals refused for lack of voters");

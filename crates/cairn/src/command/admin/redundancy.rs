@@ -61,7 +61,11 @@ async fn set(cluster: &Cluster, args: &GoalArgs, output: Output) -> anyhow::Resu
         output.show(&view, Advised::text)
     };
     if args.plan {
-        return Ok(print(false)?);
+        print(false)?;
+        if plan.shared_disks && !args.force {
+            output.note("while volumes share a disk, only --force sets this goal");
+        }
+        return Ok(());
     }
     if !output.json {
         print(false)?;

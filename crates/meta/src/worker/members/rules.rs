@@ -145,7 +145,7 @@ fn check_hosts(
     if on_host.iter().any(|address| possible_hosts(map, address).len() > 1) {
         return Err(Error::invalid(format!(
             "{nodes} could be on one host, which would have a majority of set {set}: several hosts \
-             share their name. Give each node its own host's name with --advertise"
+             share their name. Give each node its own host's name in the setting `advertise`"
         )));
     }
     Err(Error::invalid(format!(
