@@ -37,7 +37,7 @@ pub(super) fn store_error(error: client::Error) -> S3Error {
 }
 
 pub(super) fn denied(reason: &str) -> S3Error {
-    Code::AccessDenied.because(format!("Access Denied: {reason}.")).into()
+    s3::Error::denied(format_args!("{reason}.")).into()
 }
 
 impl<'a> IamAccess<'a> {

@@ -3,7 +3,7 @@
 pub use crate::{
     consensus::partition::{Partition, RequestError},
     node::{
-        chunk_rpc::{MISSING, VerifyResult, find_volume},
+        chunk_rpc::{VerifyResult, find_volume},
         foreign::{Freshness, PartitionRead, PartitionView},
         registry::VolumeStart,
         worker_state::{
@@ -23,6 +23,6 @@ pub use crate::{
     storage::scan_pool::{run_listing, run_scan, tenant_of},
     worker::{
         FRUITLESS_SCAN_FACTOR, IDLE, PartitionLeader, WorkerTasks, deletion::ABANDON_GRACE,
-        internal_error, leads, starts::HEALTH_WAIT, status::known_problems, waits_for_recovery,
+        internal_error, leads, starts::HEALTH_WAIT, waits_for_recovery,
     },
 };

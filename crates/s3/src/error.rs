@@ -68,6 +68,17 @@ codes! {
     CONFLICT: ConcurrentModification DeleteConflict EntityAlreadyExists LimitExceeded;
 }
 
+/// What other crates must know about an error, beyond its code.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ErrorCause {
+    /// A statement of a policy can never apply to its action.
+    InapplicableAction,
+    /// A role is denied, and the caller may not learn why.
+    HiddenDenial,
+    /// The store is overloaded. This is the only `SlowDown` after which a request may have been applied.
+    Overloaded,
+}
+
 /// An S3 error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Error {
@@ -79,16 +90,44 @@ pub struct Error {
     pub details: Vec<(&'static str, String)>,
     /// Additional response headers.
     pub headers: Vec<(&'static str, String)>,
+    /// The cause, if it is one that callers react to.
+    pub cause: Option<ErrorCause>,
+    /// The length of the summary with which the message begins.
+    pub(crate) summary_bytes: u8,
 }
 
 impl Code {
     /// Builds an error with this code.
     pub fn because(self, message: impl Into<Cow<'static, str>>) -> Error {
-        Error { code: self, message: message.into(), details: Vec::new(), headers: Vec::new() }
+        let (details, headers) = (Vec::new(), Vec::new());
+        Error {
+            code: self,
+            message: message.into(),
+            details,
+            headers,
+            cause: None,
+            summary_bytes: 0,
+        }
+    }
+
+    /// Builds an error whose message has a short summary before its [reason](Error::reason).
+    pub(crate) fn summarized(self, summary: &'static str, reason: impl fmt::Display) -> Error {
+        let summary = format!("{summary}: ");
+        Error { summary_bytes: summary.len() as u8, ..self.because(format!("{summary}{reason}")) }
     }
 }
 
 impl Error {
+    /// An `AccessDenied` error that tells its reason.
+    pub fn denied(reason: impl fmt::Display) -> Self {
+        Code::AccessDenied.summarized("Access Denied", reason)
+    }
+
+    /// The message without its summary, for readers who have sent no S3 request.
+    pub fn reason(&self) -> &str {
+        self.message.get(self.summary_bytes.into()..).unwrap_or(&self.message)
+    }
+
     /// The error for an unsupported feature.
     pub fn not_implemented(feature: &str) -> Self {
         Code::NotImplemented.because(format!("Cairn does not implement {feature}."))
@@ -98,6 +137,11 @@ impl Error {
     pub fn detail(mut self, element: &'static str, text: impl fmt::Display) -> Self {
         self.details.push((element, text.to_string()));
         self
+    }
+
+    /// Names the cause.
+    pub fn with_cause(self, cause: ErrorCause) -> Self {
+        Self { cause: Some(cause), ..self }
     }
 
     /// Adds a header to the response.

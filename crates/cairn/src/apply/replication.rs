@@ -45,10 +45,15 @@ pub fn selection(rule: &ReplicationRule) -> Vec<(String, bool)> {
 
 /// The same as text, such as `prefix "a/" without deletions`.
 pub fn selection_text(rule: &ReplicationRule) -> String {
+    describe_selection(rule, "with deletions", "without deletions")
+}
+
+/// The same with other words for a prefix whose deletions are replicated, and for one whose are not.
+pub fn describe_selection(rule: &ReplicationRule, with: &str, without: &str) -> String {
     let text = |(prefix, deletes): (String, bool)| {
         let objects =
             if prefix.is_empty() { "all objects".to_owned() } else { format!("prefix {prefix:?}") };
-        format!("{objects} {} deletions", if deletes { "with" } else { "without" })
+        format!("{objects} {}", if deletes { with } else { without })
     };
     selection(rule)
         .into_iter()

@@ -44,7 +44,7 @@ const WRITE_BYTES: usize = 1 << 20;
 pub struct HealthMonitor {
     path: PathBuf,
     reserve_bytes: Option<u64>,
-    failed: OnceLock<String>,
+    failed: OnceLock<VolumeFailure>,
     calls: Arc<DiskCalls>,
     /// Whether the disk was hung at the last check.
     hung: AtomicBool,
@@ -61,6 +61,20 @@ pub struct HealthMonitor {
     in_flight: AtomicUsize,
     /// Requests in flight on all volumes of the server, which share its memory.
     server_in_flight: Arc<AtomicUsize>,
+}
+
+/// Why a volume is out of service.
+#[derive(Debug, thiserror::Error)]
+pub enum VolumeFailure {
+    #[error("another volume is at its path")]
+    Replaced,
+    #[error("its volume.json is missing; its disk may have been unmounted")]
+    Missing,
+    /// The disk is still at its path.
+    #[error("cannot read its volume.json: {0}")]
+    Unreadable(std::io::Error),
+    #[error("{0}")]
+    Other(String),
 }
 
 /// The failure reason of a volume whose code panicked.
@@ -98,8 +112,12 @@ impl HealthMonitor {
 
     /// Takes the volume out of service until it is opened again. Only the first reason is kept.
     pub fn fail(&self, reason: impl Into<String>) {
-        let reason = reason.into();
-        if self.failed.set(reason.clone()).is_ok() {
+        self.fail_with(VolumeFailure::Other(reason.into()));
+    }
+
+    pub(crate) fn fail_with(&self, failure: VolumeFailure) {
+        let reason = failure.to_string();
+        if self.failed.set(failure).is_ok() {
             tracing::error!(volume = %self.path.display(), reason, "the volume failed");
             metrics::counter!("cairn_volume_failures_total").increment(1);
         }
@@ -118,12 +136,12 @@ impl HealthMonitor {
 
     /// Takes the volume out of service for a shutdown, which does not count as a failure.
     pub fn close(&self) {
-        let _ = self.failed.set("the server is stopping".to_owned());
+        let _ = self.failed.set(VolumeFailure::Other("the server is stopping".to_owned()));
     }
 
     /// Why the volume failed, if it did.
-    pub fn failed(&self) -> Option<&str> {
-        self.failed.get().map(String::as_str)
+    pub fn failed(&self) -> Option<&VolumeFailure> {
+        self.failed.get()
     }
 
     /// The counters of the disk's calls.
@@ -183,7 +201,7 @@ impl HealthMonitor {
     /// Why the volume accepts no chunks regardless of free space: it has failed, is hung, or is read-only.
     pub fn problem(&self) -> Option<String> {
         let temporary = || self.write_error().map(|error| error.to_string());
-        self.failed().map(str::to_owned).or_else(temporary)
+        self.failed().map(ToString::to_string).or_else(temporary)
     }
 
     /// Why the volume temporarily rejects changes, although it has not failed.
@@ -204,7 +222,7 @@ impl HealthMonitor {
         match self.failed() {
             None => Ok(()),
             Some(reason) => {
-                Err(VolumeError::Failed { path: self.path.clone(), reason: reason.into() })
+                Err(VolumeError::Failed { path: self.path.clone(), reason: reason.to_string() })
             }
         }
     }

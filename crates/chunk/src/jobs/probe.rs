@@ -3,7 +3,7 @@
 
 use crate::{
     VolumeOpenError,
-    engine::watchdog::CHECK_INTERVAL,
+    engine::{health::VolumeFailure, watchdog::CHECK_INTERVAL},
     error::{EMFILE, ENFILE, ENOMEM},
     identity::VolumeIdentity,
     paths::VolumePaths,
@@ -15,14 +15,6 @@ use tokio::task::{AbortHandle, JoinSet};
 
 /// Bytes that must be allocatable before a volume that was out of space accepts chunks again.
 const PROBE_BYTES: u64 = 4 << 20;
-
-/// Why a volume fails whose disk is no longer at its path.
-pub(super) const VOLUME_REPLACED: &str = "another volume is at its path";
-pub(super) const VOLUME_MISSING: &str =
-    "its volume.json is missing; its disk may have been unmounted";
-
-/// Precedes the error of a disk that is still at its path.
-pub(super) const VOLUME_UNREADABLE: &str = "cannot read its volume.json";
 
 const WAKE_RETRY_DELAY: Duration = Duration::from_secs(30);
 
@@ -97,7 +89,7 @@ pub(crate) async fn check_identity(volume: &Volume) {
     let read = offload(&*volume.disk, move || VolumeIdentity::read(&*disk, &file));
     let stored_identity = volume.health().calls().probe(read).await;
     if let Some(why) = identity_fault(stored_identity, &volume.identity().identity) {
-        volume.health().fail(why);
+        volume.health().fail_with(why);
     }
 }
 
@@ -119,7 +111,7 @@ async fn wake(volume: &Arc<Volume>, paths: &VolumePaths) {
         };
     match offload(&*volume.disk, find_fault).await {
         Ok(None) => {}
-        Ok(Some(why)) => return health.fail(why),
+        Ok(Some(why)) => return health.fail_with(why),
         Err(error) if is_full(&error) => {}
         Err(error) if matches!(error.raw_os_error(), Some(ENOMEM | ENFILE | EMFILE)) => return,
         Err(error) => return health.fail(format!("cannot write after its sleep: {error}")),
@@ -155,14 +147,14 @@ fn sync_probe_file(disk: &dyn Disk, path: &Path) -> io::Result<()> {
 fn identity_fault(
     stored_identity: Result<Option<VolumeIdentity>, VolumeOpenError>,
     identity: &str,
-) -> Option<String> {
+) -> Option<VolumeFailure> {
     match stored_identity {
         Ok(Some(stored)) if stored.identity == identity => None,
-        Ok(Some(_)) => Some(VOLUME_REPLACED.to_owned()),
-        Ok(None) => Some(VOLUME_MISSING.to_owned()),
+        Ok(Some(_)) => Some(VolumeFailure::Replaced),
+        Ok(None) => Some(VolumeFailure::Missing),
         Err(VolumeOpenError::Io { source, .. }) => match source.raw_os_error() {
             Some(ENOMEM | ENFILE | EMFILE) => None,
-            _ => Some(format!("{VOLUME_UNREADABLE}: {source}")),
+            _ => Some(VolumeFailure::Unreadable(source)),
         },
         // One damaged file does not imply damaged chunks.
         Err(_) => None,

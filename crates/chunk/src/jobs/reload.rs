@@ -3,9 +3,10 @@
 mod replacements;
 mod returns;
 
-use super::probe::{VOLUME_MISSING, VOLUME_REPLACED, VOLUME_UNREADABLE, check_identity};
+use super::probe::check_identity;
 use crate::{
     VolumeConfig, VolumeOpenError,
+    health::VolumeFailure,
     identity::KnownVolumes,
     inspect::{PathContents, inspect_path, stands_in_for_disk},
     volume::{
@@ -230,10 +231,10 @@ impl VolumeSetReloader {
         };
         let own = PathState::Volume(volume.identity().identity);
         match volume.health().failed()? {
-            VOLUME_MISSING | VOLUME_REPLACED => Some(PathState::NoVolume),
-            reason if reason.starts_with(VOLUME_UNREADABLE) => Some(PathState::Unreadable),
+            VolumeFailure::Missing | VolumeFailure::Replaced => Some(PathState::NoVolume),
+            VolumeFailure::Unreadable(_) => Some(PathState::Unreadable),
             // Another disk may have been mounted there before the first look.
-            _ => (*now != own).then_some(own),
+            VolumeFailure::Other(_) => (*now != own).then_some(own),
         }
     }
 

@@ -240,9 +240,9 @@ pub fn check_lockable(container: &Container) -> s3::Result<()> {
 /// must not begin to grant something here.
 pub fn check_policy_author(author: &S3Caller, policy: &Policy) -> s3::Result<()> {
     if author.follows_minio() && policy.allows_by_name() {
-        let message = "Access Denied: a user who was imported from MinIO can allow only the principal *. \
+        let reason = "a user who was imported from MinIO can allow only the principal *. \
             Remove the other statements, or detach the policy minio-rules from the user.";
-        return Err(Code::AccessDenied.because(message));
+        return Err(s3::Error::denied(reason));
     }
     Ok(())
 }

@@ -7,10 +7,7 @@ use crate::{
 use client::{Condition, ObjectName, Tags, Which};
 use http::header::{IF_MATCH, IF_NONE_MATCH};
 use model::{Action, Protocol};
-use s3::{
-    Code,
-    access::{AccessRequest, ConditionContext, ObjectFacts, acl, arn, decide},
-};
+use s3::access::{AccessRequest, ConditionContext, ObjectFacts, acl, arn, decide};
 
 /// Headers of a PUT, each with the action that it needs besides `s3:PutObject`.
 const NEEDED_FOR_HEADERS: [(&str, Action); 4] = [
@@ -175,8 +172,8 @@ impl S3Call {
             .header(header)?
             .is_some_and(|expected| !arn::is_account(expected, Some(bucket.account())))
         {
-            let message = format!("Access Denied: the bucket's owner does not match {header}.");
-            return Err(Code::AccessDenied.because(message).into());
+            let reason = format!("the bucket's owner does not match {header}.");
+            return Err(s3::Error::denied(reason).into());
         }
         Ok(())
     }

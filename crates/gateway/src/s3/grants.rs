@@ -78,9 +78,9 @@ impl S3Call {
         };
         drop(body);
         if self.follows_minio(bucket) && acl::grants_others(&grants, &[owner, bucket.account()]) {
-            let message = "Access Denied: a user who was imported from MinIO can set only private ACLs. \
+            let reason = "a user who was imported from MinIO can set only private ACLs. \
                 Use a bucket policy, or detach the policy minio-rules from the user.";
-            return Err(Code::AccessDenied.because(message).into());
+            return Err(s3::Error::denied(reason).into());
         }
         if self.gateway.config.s3.ignore_public_acls && acl::is_public(&grants) {
             let message = "The gateway has ignore_public_acls set, so an ACL cannot publish anything. \

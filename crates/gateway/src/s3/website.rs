@@ -25,7 +25,7 @@ use s3::{
     route::{S3Route, bucket_of_host, object_name, without_port},
     signature::BodyFraming,
     website::{WebsiteConfig, WebsiteRedirect, WebsiteRequest},
-    xml::{DECLARATION, XmlWriter},
+    xml::XmlWriter,
 };
 
 /// The request headers that policy conditions can test.
@@ -197,13 +197,13 @@ fn redirect_response(redirect: &WebsiteRedirect) -> Response<transport::Body> {
 
 fn error_page(error: &S3Error, request_id: &str) -> Response<transport::Body> {
     let s3::Error { code, message, .. } = &error.0;
-    let mut html = XmlWriter::bare("html");
+    let mut html = XmlWriter::fragment();
     html.text("title", code.status()).text("h1", code.status()).element("ul", |html| {
         html.text("li", format_args!("Code: {}", code.name()));
         html.text("li", format_args!("Message: {message}"));
         html.text("li", format_args!("RequestId: {request_id}"));
     });
-    let page = html.finish().replacen(DECLARATION, "<!DOCTYPE html>\n", 1);
+    let page = format!("<!DOCTYPE html>\n<html>{}</html>", html.finish());
     let mut response = response::from_error(error, request_id).map(|_| transport::full_body(page));
     headers::set(response.headers_mut(), "content-type", "text/html; charset=utf-8");
     headers::set(response.headers_mut(), "x-amz-error-code", code.name());

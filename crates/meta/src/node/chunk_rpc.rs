@@ -21,18 +21,28 @@ const RESPONSE_MARGIN: Duration = Duration::from_secs(10);
 /// Timeout for probing a chunk server. Clients wait three seconds for the whole response.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(1500);
 
-/// The reason in [`VerifyResult::Lost`] for a chunk that does not exist.
-pub const MISSING: &str = "missing";
-
 /// The result of verifying a chunk.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum VerifyResult {
     /// Its server read and verified all of it.
     Intact,
-    /// Its server reports it as missing or damaged.
-    Lost(String),
+    /// Its server does not have it.
+    Missing,
+    /// Its server has found this fault in it.
+    Damaged(String),
     /// Its server gave no verdict.
     Unknown(String),
+}
+
+impl VerifyResult {
+    /// Why the chunk is lost, if it is.
+    pub fn loss(&self) -> Option<&str> {
+        match self {
+            Self::Missing => Some("missing"),
+            Self::Damaged(reason) => Some(reason),
+            Self::Intact | Self::Unknown(_) => None,
+        }
+    }
 }
 
 impl Node {
@@ -69,8 +79,8 @@ impl Node {
         {
             Ok(response) => match response.verdict() {
                 Verdict::Whole => VerifyResult::Intact,
-                Verdict::Missing => VerifyResult::Lost(MISSING.to_owned()),
-                Verdict::Damaged => VerifyResult::Lost(response.reason),
+                Verdict::Missing => VerifyResult::Missing,
+                Verdict::Damaged => VerifyResult::Damaged(response.reason),
                 Verdict::Unspecified => {
                     VerifyResult::Unknown("the chunk server returned an unknown verdict".into())
                 }

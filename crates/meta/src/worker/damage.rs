@@ -113,9 +113,9 @@ impl PartitionLeader {
             let volume = damage.volume;
             match result {
                 VerifyResult::Intact => {}
-                VerifyResult::Lost(reason) => {
+                VerifyResult::Missing | VerifyResult::Damaged(_) => {
                     if !is_queued {
-                        tracing::warn!(%chunk, %volume, reason, "a chunk is confirmed missing or damaged");
+                        tracing::warn!(%chunk, %volume, reason = result.loss(), "a chunk is confirmed missing or damaged");
                         metrics::counter!("cairn_damaged_chunks_total").increment(1);
                         verified_chunks.newly_damaged_volumes.insert(volume);
                     }

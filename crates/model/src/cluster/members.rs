@@ -1,6 +1,6 @@
 //! The desired membership of the metadata nodes, and the rules for changing it.
 
-use crate::{Error, ErrorKind, NodeId, Subject};
+use crate::{Error, ErrorKind, NodeId, SetId, Subject};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -80,8 +80,8 @@ impl Members {
         Ok(())
     }
 
-    /// Replaces a voter with a waiting node.
-    pub fn replace(&mut self, name: &str) -> Result<(), Error> {
+    /// Replaces a voter of `set` with a waiting node.
+    pub fn replace(&mut self, name: &str, set: SetId) -> Result<(), Error> {
         let id = self.find_by_name(name)?.id;
         if !self.voters.contains(&id) {
             return Err(conflict(format!(
@@ -91,9 +91,10 @@ impl Members {
         }
         self.mark_leaving(&[id]);
         if self.remaining_voters().len() + self.waiting().count() < self.size as usize {
+            let set = if set == SetId::FIRST { String::new() } else { format!(" --set {set}") };
             return Err(conflict(format!(
                 "no node is waiting to replace {name}; first add one with `cairn token \
-                 --role meta` and `cairn join TOKEN --listen HOST:PORT`"
+                 --role meta{set}` and `cairn join TOKEN --listen HOST:PORT`"
             )));
         }
         Ok(())
@@ -239,10 +240,12 @@ mod tests {
 
     #[test]
     fn a_voter_stays_until_its_successor_has_caught_up() {
-        assert!(members("abc", "").replace("c").unwrap_err().message.contains("cairn join"));
+        let refusal = |set| members("abc", "").replace("c", set).unwrap_err().message;
+        assert!(refusal(SetId::FIRST).contains("--role meta` and `cairn join"));
+        assert!(refusal(SetId(2)).contains("--role meta --set 2` and `cairn join"));
         let mut members = members("abc", "");
         members.join(NodeId(b'd'.into()), "c").unwrap();
-        members.replace("c").unwrap();
+        members.replace("c", SetId::FIRST).unwrap();
         assert_eq!(members.next_voter_set(&ids("ab")), None);
         assert_eq!(members.next_voter_set(&ids("d")), None, "no majority would respond");
         assert_eq!(members.next_voter_set(&ids("abd")), Some(ids("abd")));

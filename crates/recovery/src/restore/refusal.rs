@@ -19,6 +19,8 @@ pub struct Refusal {
     pub plan: Option<Plan>,
     /// *Not found* if volumes have no backup, or the kind of a chunk server's error.
     pub kind: Option<ErrorKind>,
+    /// Whether the volumes have no trace of a backup. The last reason then offers to recover without one.
+    pub never_backed_up: bool,
 }
 
 impl Refusal {
@@ -72,6 +74,7 @@ pub(super) fn decide(
         servers: review.servers,
         plan: has_plan.then_some(plan),
         kind: evidence.failures.iter().find_map(|failure| failure.kind),
+        never_backed_up: false,
     }))
 }
 
@@ -82,9 +85,10 @@ fn without_metadata(evidence: &Evidence) -> Refusal {
     reasons.extend(evidence.traces.iter().map(unreadable));
     let kind = evidence.failures.iter().find_map(|failure| failure.kind);
     let Some(volumes) = evidence.volumes.as_ref().filter(|it| !it.searched.is_empty()) else {
-        return Refusal { reasons, servers: Vec::new(), plan: None, kind };
+        return Refusal { reasons, servers: Vec::new(), plan: None, kind, never_backed_up: false };
     };
-    let advice = if evidence.traces.is_empty() && evidence.failures.is_empty() {
+    let never_backed_up = evidence.traces.is_empty() && evidence.failures.is_empty();
+    let advice = if never_backed_up {
         "If there is no backup, --without-backup recovers from the footers of the chunks"
     } else {
         "If they are lost for good, `cairn restore --help` shows how to start with empty metadata"
@@ -102,5 +106,6 @@ fn without_metadata(evidence: &Evidence) -> Refusal {
                       has separate chunk servers, use their addresses instead";
         reasons.push(caveat.to_owned());
     }
-    Refusal { reasons, servers, plan: None, kind: kind.or(Some(ErrorKind::NotFound)) }
+    let kind = kind.or(Some(ErrorKind::NotFound));
+    Refusal { reasons, servers, plan: None, kind, never_backed_up }
 }

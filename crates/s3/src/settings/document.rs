@@ -13,9 +13,6 @@ use serde::de::{self, Deserialize, Deserializer};
 use serde_json::{Value, json};
 use std::{collections::BTreeSet, fmt};
 
-/// The start of the S3 API's errors about XML.
-const REQUEST_ERROR: &str = "The XML of the request is not valid: ";
-
 /// A response header that `aws s3api` prints with the lifecycle rules.
 const MINIMUM_SIZE: &str = "TransitionDefaultMinimumObjectSize";
 
@@ -80,7 +77,7 @@ fn parse_xml(
         let rules = tree.children.iter().filter(|child| child.name.ends_with("Rule"));
         for (index, rule) in rules.enumerate() {
             check_rule(kind, root, rule)
-                .map_err(|error| invalid(format!("rule {}: {}", index + 1, error.message)))?;
+                .map_err(|error| invalid(format!("rule {}: {}", index + 1, error.reason())))?;
         }
     }
     S3BucketConfig::parse(kind, xml.as_bytes(), owner)
@@ -159,13 +156,12 @@ pub fn check_origins(rule: &XmlElement) -> Result<()> {
 }
 
 fn without_request(error: Error) -> Error {
-    error.code.because(error.message.replace(REQUEST_ERROR, ""))
+    error.code.because(error.reason().to_owned())
 }
 
 /// Writes `<Name>` as `"Name"` in an error, for a user who wrote no XML.
 pub fn without_tags(error: Error) -> Error {
-    let error = without_request(error);
-    error.code.because(error.message.replace(['<', '>'], "\""))
+    error.code.because(error.reason().replace(['<', '>'], "\""))
 }
 
 fn to_xml(root: &'static str, json: &Value) -> Result<String> {

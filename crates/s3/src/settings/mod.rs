@@ -122,10 +122,10 @@ impl BucketSettings {
             ));
         }
         if self.s3_block().block_acls && acl::is_public(grants) {
-            let message = "Access Denied: the ACL is public, and BlockPublicAcls is set, as in every new \
+            let reason = "the ACL is public, and BlockPublicAcls is set, as in every new \
                 bucket. Send no public ACL, or have the bucket's owner lift the block: in the console, or \
                 with aws s3api delete-public-access-block.";
-            return Err(Code::AccessDenied.because(message));
+            return Err(crate::Error::denied(reason));
         }
         Ok(())
     }
@@ -133,8 +133,8 @@ impl BucketSettings {
     /// Rejects a new policy that the settings rule out.
     pub fn check_new_policy(&self, policy: &Policy) -> Result<()> {
         if self.public_access_block().block_policy && policy.is_public() {
-            let message = "Access Denied: the policy is public, and BlockPublicPolicy is set.";
-            return Err(Code::AccessDenied.because(message));
+            let reason = "the policy is public, and BlockPublicPolicy is set.";
+            return Err(crate::Error::denied(reason));
         }
         Ok(())
     }

@@ -32,7 +32,7 @@ pub struct XmlElement {
 
 /// Builds a `MalformedXML` error.
 pub fn malformed(reason: impl fmt::Display) -> Error {
-    Code::MalformedXML.because(format!("The XML of the request is not valid: {reason}."))
+    Code::MalformedXML.summarized("The XML of the request is not valid", format_args!("{reason}."))
 }
 
 impl XmlElement {

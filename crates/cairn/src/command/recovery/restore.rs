@@ -258,8 +258,8 @@ impl RestoreOrder {
         }
         if let Error::Refused(refusal) = &mut error
             && refusal.servers.is_empty()
+            && refusal.never_backed_up
             && let Some(reason) = refusal.reasons.last_mut()
-            && reason.contains("--without-backup")
         {
             *reason += &self.advice_without_backup();
         }

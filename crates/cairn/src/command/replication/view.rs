@@ -1,7 +1,7 @@
 //! The status of a source or a replica, as text and JSON.
 
 use crate::{
-    apply::replication::selection_text,
+    apply::replication::{describe_selection, selection_text},
     output::{
         Table, printable,
         time::{format_duration, rfc3339, rfc3339_micros},
@@ -45,6 +45,9 @@ pub struct StatusView {
     notes: Vec<Note>,
     #[serde(skip)]
     comparisons: [Option<String>; 2],
+    /// The selection, for people.
+    #[serde(skip)]
+    replicates: Option<String>,
 }
 
 impl StatusView {
@@ -60,12 +63,15 @@ impl StatusView {
 
     pub fn of_source(status: &ReplicationStatus) -> Self {
         let (report, compared) = (ReplicationReport::new(status), status.compared.as_ref());
+        let rule = Some(&status.rule).filter(|rule| !rule.document.is_empty());
         Self {
             role: "source",
             state: Some(report.state),
             target: Some(report.target),
             mode: status.mode,
-            selection: (!status.rule.document.is_empty()).then(|| selection_text(&status.rule)),
+            selection: rule.map(selection_text),
+            replicates: rule
+                .map(|rule| describe_selection(rule, "(deletions too)", "(but no deletions)")),
             complete_up_to: status.complete_up_to.map(rfc3339_micros),
             lag_seconds: Some(report.lag_seconds),
             queued: Some(status.queued),
@@ -105,14 +111,10 @@ impl StatusView {
         };
         let objects = |count| format_count(count, "object");
         let [comparing, compared] = self.comparisons.clone();
-        let selection = self.selection.as_ref().map(|text| {
-            text.replace(" with deletions", " (deletions too)")
-                .replace(" without deletions", " (but no deletions)")
-        });
         let fields = [
             (self.role, Some(path)),
             ("target", self.target_text()),
-            ("replicates", selection),
+            ("replicates", self.replicates.clone()),
             ("written by", self.user.clone()),
             ("state", Some(state.to_owned())),
             ("complete up to", Some(self.complete_text())),

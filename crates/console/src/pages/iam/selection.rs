@@ -62,7 +62,7 @@ impl From<S3Error> for ConsoleError {
             503 => ErrorKind::Unavailable,
             _ => ErrorKind::Internal,
         };
-        let text = error.message.trim_start_matches("Access Denied: ").trim_end_matches('.');
+        let text = error.reason().trim_end_matches('.');
         match error.code {
             // The forms of all policies have this field.
             s3::Code::MalformedPolicy | s3::Code::MalformedPolicyDocument => {

@@ -27,9 +27,7 @@ use s3::{
 
 /// CreateBucket. Idempotent for the bucket's owner.
 pub async fn create(call: &mut S3Call, name: &ContainerName) -> S3Result {
-    let unsigned = || {
-        Code::AccessDenied.because("Access Denied: creating a bucket requires a signed request.")
-    };
+    let unsigned = || s3::Error::denied("creating a bucket requires a signed request.");
     let account = &call.caller.account().ok_or_else(unsigned)?.clone();
     let body = call.body.collect(&call.headers, call.route.operation).await?;
     let location = CreateBucketParams::location(&body);

@@ -40,8 +40,9 @@ pub async fn list(call: &mut S3Call) -> S3Result {
     let Some(account) = call.caller.account() else {
         // Scripts for MinIO take the denial for a sign that the server is ready.
         health::check(&call.gateway, HealthProbe::Ready).await?;
-        let message = "Access Denied: listing the buckets requires a signed request. Health checks can use /health/ready.";
-        return Err(Code::AccessDenied.because(message).into());
+        let reason =
+            "listing the buckets requires a signed request. Health checks can use /health/ready.";
+        return Err(s3::Error::denied(reason).into());
     };
     let mut xml = XmlWriter::new("ListAllMyBucketsResult");
     xml.account("Owner", account);

@@ -62,8 +62,8 @@ async fn check_not_of_account(
     let status = access.client().replication(bucket.account(), bucket.name()).status().await?;
     let is_of_account = |remote: &str| model::sites::account_remote(remote).is_some();
     if is_of_account(new_remote) || status.is_some_and(|it| is_of_account(&it.rule.remote)) {
-        let message = "Access Denied: only an operator changes the mirror of a whole account.";
-        return Err(Code::AccessDenied.because(message).into());
+        let reason = "only an operator changes the mirror of a whole account.";
+        return Err(s3::Error::denied(reason).into());
     }
     Ok(())
 }

@@ -7,11 +7,7 @@
 //! request with `counted` takes its suspects from the last census, and any other takes those that repair has given up
 //! on. A *pack* is a blob with the data of many small objects.
 
-use crate::{
-    consensus::partition::RequestError,
-    node::chunk_rpc::{MISSING, VerifyResult},
-    service::Services,
-};
+use crate::{consensus::partition::RequestError, node::chunk_rpc::VerifyResult, service::Services};
 use futures::{StreamExt, future::join_all, stream};
 use kvstore::Read;
 use model::{
@@ -190,7 +186,7 @@ impl Services {
             let name = ChunkName { blob: suspect.blob, metachunk: suspect.index, position, write };
             match timeout(VERIFY_TIMEOUT, self.node.verify_chunk(volume, name, *origin)).await {
                 Ok(VerifyResult::Intact) => ChunkState::Intact,
-                Ok(VerifyResult::Lost(reason)) if reason != MISSING => ChunkState::Damaged,
+                Ok(VerifyResult::Damaged(_)) => ChunkState::Damaged,
                 _ => ChunkState::Unavailable,
             }
         });

@@ -17,7 +17,7 @@ use crate::{
 use diagnosis::{is_loopback, outage::SetOutage};
 use model::{
     Error, ErrorKind, MAX_VOTERS, Members, MembersReport, NodeId, SetId, SetLayout, Subject,
-    error_condition::join_clock_skew,
+    rejection::join_clock_skew,
 };
 use proto::v1;
 use state::read;
@@ -142,7 +142,7 @@ impl Services {
                 if request.replace {
                     check_majority(layout, set, members, &report)?;
                     for name in &request.nodes {
-                        members.replace(name).map_err(|error| with_set_flag(error, set))?;
+                        members.replace(name, set)?;
                     }
                 } else {
                     members.remove(&request.nodes, &ready)?;
@@ -202,14 +202,6 @@ fn check_majority(
     let steps = SetOutage::steps_for(&report.nodes, |id| members.voters.contains(&id));
     let message = format!("set {set} has no majority, so its nodes cannot be replaced: {steps}");
     Err(Error::new(ErrorKind::Conflict, Subject::Node, message))
-}
-
-/// Adds the set to the command that [`Members::replace`] advises.
-fn with_set_flag(mut error: Error, set: SetId) -> Error {
-    if set != SetId::FIRST {
-        error.message = error.message.replace("--role meta", &format!("--role meta --set {set}"));
-    }
-    error
 }
 
 /// The set of the nodes with these ids or addresses.

@@ -1,7 +1,7 @@
 //! A decision with its reason, and the part of it that the caller's own policies make.
 
 use crate::{
-    Code, Result,
+    Code, Error, Result,
     access::{
         caller::{S3Caller, parsed_principal::IdentityPolicy},
         policy::{Policy, PolicyEvaluation, PolicyVerdict},
@@ -71,8 +71,7 @@ impl Decision<'_> {
                 .because("Only users of the bucket's account can read or change its policy.")),
             (_, Some(signer)) if signer.user.account().is_none() || request.is_same_account() => {
                 let (user, action) = (&signer.user, request.action());
-                let message = format!("Access Denied: {user} may not perform {action}: {self}.");
-                Err(Code::AccessDenied.because(message))
+                Err(Error::denied(format_args!("{user} may not perform {action}: {self}.")))
             }
             _ => Err(Code::AccessDenied.because("Access Denied")),
         }

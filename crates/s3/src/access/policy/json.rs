@@ -16,18 +16,18 @@ pub enum PolicyJson {
     Object(JsonMembers),
 }
 
-const NOT_VALID: &str = "The policy is not valid: ";
+const NOT_VALID: &str = "The policy is not valid";
 
 /// Builds a `MalformedPolicy` error.
 pub fn malformed(reason: impl fmt::Display) -> Error {
-    Code::MalformedPolicy.because(format!("{NOT_VALID}{reason}."))
+    Code::MalformedPolicy.summarized(NOT_VALID, format_args!("{reason}."))
 }
 
 /// Adds the statement's number, counted from 1, and its Sid to a [`malformed`] error.
 pub fn in_statement(number: usize, sid: &str, error: Error) -> Error {
-    let reason = error.message.strip_prefix(NOT_VALID).unwrap_or(&error.message);
     let sid = if sid.is_empty() { String::new() } else { format!(" (Sid {sid:?})") };
-    error.code.because(format!("{NOT_VALID}statement {number}{sid}: {reason}"))
+    let reason = format!("statement {number}{sid}: {}", error.reason());
+    Error { message: error.code.summarized(NOT_VALID, reason).message, ..error }
 }
 
 impl PolicyJson {

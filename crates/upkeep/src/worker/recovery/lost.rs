@@ -16,7 +16,7 @@ use crate::worker::reconcile::{
     reconcile_listing,
 };
 use futures::{StreamExt, future::join_all, stream};
-use meta::upkeep::{MISSING, PartitionLeader, RequestError, VerifyResult, internal_error};
+use meta::upkeep::{PartitionLeader, RequestError, VerifyResult, internal_error};
 use model::{
     Action, Administrative, BlobId, ChunkName, ClusterMap, ContainerId, Error, ErrorKind, Extent,
     Liveness, Losses, Recovery, Rules, VersionId, Which,
@@ -197,8 +197,8 @@ async fn verify_position(
     let name = ChunkName { blob: extent.blob, metachunk, position, write };
     match timeout(VERIFY_TIMEOUT, leader.node.verify_chunk(volume, name, extent.origin)).await {
         Ok(VerifyResult::Intact) => DataState::Intact,
-        Ok(VerifyResult::Lost(reason)) if reason == MISSING => DataState::Gone,
-        Ok(VerifyResult::Lost(_)) => DataState::Damaged,
+        Ok(VerifyResult::Missing) => DataState::Gone,
+        Ok(VerifyResult::Damaged(_)) => DataState::Damaged,
         Ok(VerifyResult::Unknown(_)) | Err(_) => DataState::Unverified,
     }
 }

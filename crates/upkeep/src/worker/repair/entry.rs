@@ -15,8 +15,8 @@ use super::{
 };
 use futures::future::join_all;
 use meta::upkeep::{
-    CANDIDATES, MISSING, MetachunkKey, PartitionLeader, RepairOutlook, RepairPriority,
-    RepairProgress, RepairVerdict, VerifyResult,
+    CANDIDATES, MetachunkKey, PartitionLeader, RepairOutlook, RepairPriority, RepairProgress,
+    RepairVerdict, VerifyResult,
 };
 use model::{BlobId, ChunkName, Error, Liveness, VolumeId, Worker};
 use state::{
@@ -306,7 +306,7 @@ impl RepairAttempt {
             let volume = task.map.volume(id)?;
             let check = async {
                 if is_damaged && !volume.is_remote() {
-                    matches!(node.verify_chunk(volume, chunk, origin).await, VerifyResult::Lost(_))
+                    node.verify_chunk(volume, chunk, origin).await.loss().is_some()
                 } else {
                     let call = |chunks| node.check_footers(volume, chunks);
                     self.footers.looks_lost(id, chunk, call).await
@@ -342,7 +342,9 @@ impl RepairAttempt {
             }
             match node.verify_chunk(volume, chunk, origin).await {
                 VerifyResult::Intact => source_chunks.push(copy),
-                VerifyResult::Lost(_) => node.repairs.last_copies.remove(metachunk_key, copy),
+                VerifyResult::Missing | VerifyResult::Damaged(_) => {
+                    node.repairs.last_copies.remove(metachunk_key, copy)
+                }
                 VerifyResult::Unknown(_) => {}
             }
         }
@@ -373,11 +375,11 @@ impl RepairAttempt {
             let chunk = task.chunk_name(position);
             match self.leader.node.verify_chunk(up, chunk, task.metachunk.origin).await {
                 VerifyResult::Intact => assessment.intact |= 1 << position,
-                VerifyResult::Lost(reason) => {
-                    tracing::debug!(position, %volume, reason, "a chunk must be rebuilt");
+                lost @ (VerifyResult::Missing | VerifyResult::Damaged(_)) => {
+                    tracing::debug!(position, %volume, reason = lost.loss(), "a chunk must be rebuilt");
                     assessment.lost.push(position);
                     assessment.damaged.push(position);
-                    if reason != MISSING && !up.is_remote() {
+                    if lost != VerifyResult::Missing && !up.is_remote() {
                         assessment.salvageable.push((chunk, volume));
                     }
                 }
