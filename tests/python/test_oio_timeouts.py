@@ -82,6 +82,8 @@ def test_write_timeout_limits_stalled_uploads_and_their_commit(api, server, stop
     with times_out("did not finish") as raised:
         api.object_create(*AT, Path(__file__), write_timeout=0.2)
     assert isinstance(raised.value.__cause__, cairn.Indeterminate)
+    for error in (raised.value, raised.value.__cause__):
+        assert str(error).count("the change may have been made") == 1
     server.process.send_signal(signal.SIGCONT)
     assert not api.object_head(*AT, "a")
 

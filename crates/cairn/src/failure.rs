@@ -1,6 +1,6 @@
 //! Maps errors to a kind, a message and an exit code.
 
-use model::{ErrorCondition, ErrorKind};
+use model::{ErrorCause, ErrorKind};
 use serde::Serialize;
 use std::fmt;
 use transport::SecretError;
@@ -91,6 +91,18 @@ impl fmt::Display for RefusalError {
 
 impl std::error::Error for RefusalError {}
 
+/// A command gets no cluster map, and leaves the explanation to `cairn cluster status`.
+#[derive(Debug)]
+pub struct OutageError(pub client::Error);
+
+impl fmt::Display for OutageError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}; `cairn cluster status` says why, and what to do", self.0)
+    }
+}
+
+impl std::error::Error for OutageError {}
+
 /// The command was interrupted by the named signal.
 #[derive(Debug)]
 pub struct InterruptedError(pub &'static str);
@@ -141,36 +153,32 @@ pub fn chain(error: &anyhow::Error) -> String {
     error.chain().map(ToString::to_string).collect::<Vec<_>>().join(": ")
 }
 
-/// A cause's message, with "bucket" where the metadata nodes say "container".
-fn in_bucket_terms(cause: &(dyn std::error::Error + 'static)) -> String {
-    let message = cause.to_string();
-    let condition = match cause.downcast_ref::<client::Error>() {
-        Some(client::Error::NoSuchContainer(_)) => {
-            let has_names = message.contains(" in account ");
-            let bucket = if has_names { "no bucket" } else { "no bucket with the ID" };
-            return message.replacen("no container", bucket, 1);
-        }
-        Some(error) => error.condition(),
-        None => cause.downcast_ref().and_then(model::Error::condition),
-    };
-    diagnosis::words::in_bucket_terms(&message, condition)
+/// The message of one of an error's causes. The library's advice after a wrong password is for programs.
+fn message_of(cause: &(dyn std::error::Error + 'static)) -> String {
+    if !is_rejected_login(cause) {
+        return cause.to_string();
+    }
+    format!(
+        "{}; check the credentials file. If its password was changed, or a restore went back to \
+         before its user existed, create another user with `cairn user create USER --role ROLE \
+         --secret-file SECRET_FILE --meta HOST:PORT --out FILE`",
+        model::rejection::wrong_password()
+    )
 }
 
 /// Whether the store has rejected a login for its password, and not for a suspension or for too many attempts.
 pub fn is_rejected_login(cause: &(dyn std::error::Error + 'static)) -> bool {
-    let Some(client::Error::Denied(denial)) = cause.downcast_ref() else { return false };
-    denial.condition() == Some(ErrorCondition::WrongPassword)
+    has_cause(cause, ErrorCause::WrongPassword)
+}
+
+/// Whether an error is the library's, and has this cause.
+pub fn has_cause(error: &(dyn std::error::Error + 'static), cause: ErrorCause) -> bool {
+    error.downcast_ref::<client::Error>().is_some_and(|error| error.is(cause))
 }
 
 impl From<anyhow::Error> for ErrorReport {
     fn from(error: anyhow::Error) -> Self {
-        let mut message = Vec::from_iter(error.chain().map(in_bucket_terms)).join(": ");
-        if error.chain().any(is_rejected_login) {
-            message = message.replacen(model::error_condition::CHECK_CREDENTIALS, "", 1);
-            message += "; check the credentials file. If its password was changed, or a restore went back \
-                        to before its user existed, create another user with `cairn user create \
-                        USER --role ROLE --secret-file SECRET_FILE --meta HOST:PORT --out FILE`";
-        }
+        let message = Vec::from_iter(error.chain().map(message_of)).join(": ");
         let (kind, exit) = if error.is::<InterruptedError>() {
             ("interrupted", Exit::Interrupted)
         } else if let Some(kind) = error.chain().find_map(data_error_kind) {
@@ -203,6 +211,9 @@ fn data_error_kind(cause: &(dyn std::error::Error + 'static)) -> Option<&'static
 pub fn kind_of(cause: &(dyn std::error::Error + 'static)) -> Option<ErrorKind> {
     if cause.is::<UsageError>() {
         return Some(ErrorKind::Invalid);
+    }
+    if cause.is::<OutageError>() {
+        return Some(ErrorKind::Unavailable);
     }
     if let Some(refusal) = cause.downcast_ref::<RefusalError>() {
         return refusal.kind;
@@ -261,6 +272,16 @@ mod tests {
             assert_eq!((failure.exit() as u8, failure.kind), (code, kind.as_str()));
             assert_eq!(failure.message, "what: why");
         }
+    }
+
+    #[test]
+    fn an_unknown_outcome_says_that_the_change_may_have_been_made() {
+        let unknown = client::Error::from(model::Error::indeterminate("no response"));
+        let report = ErrorReport::from(anyhow::Error::new(unknown).context("cannot delete o"));
+        assert_eq!(
+            report.message,
+            "cannot delete o: no response; the change may have been made, so check before you retry"
+        );
     }
 
     #[test]

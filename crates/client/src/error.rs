@@ -5,10 +5,7 @@ mod to_io;
 
 pub(crate) use advice::network_advice;
 
-use model::{
-    ErrorCondition, ErrorKind, ReplicaRefusal, Subject, TraceId, VolumeId,
-    error_condition::{TRACE_PREFIX, WRONG_PASSWORD_IN_0_5, wrong_password},
-};
+use model::{ErrorCause, ErrorKind, ReplicaRefusal, Subject, TraceId, VolumeId};
 use serde::Serialize;
 use std::{fmt, io, path::Path};
 use transport::SecretError;
@@ -55,8 +52,8 @@ pub enum Error {
     /// The operation had no effect; a later retry may succeed.
     #[error(transparent)]
     Unavailable(model::Error),
-    /// The operation may or may not have taken effect: check before retrying.
-    #[error(transparent)]
+    /// The operation may or may not have taken effect: check before retrying. The message says so too.
+    #[error("{0}; the change may have been made, so check before you retry")]
     Indeterminate(model::Error),
     /// The data is unrecoverable: too many chunks are lost or corrupt.
     #[error(transparent)]
@@ -140,14 +137,21 @@ pub struct VolumeFailure {
     pub full: bool,
     /// Whether the server counts as up, and the network may keep this client from reaching it.
     pub unreachable: bool,
+    /// Whether the transfer memory of the server was used up.
+    #[serde(skip)]
+    pub(crate) lacks_memory: bool,
     /// Set if the request got no response.
     #[serde(skip)]
     pub(crate) fault: Option<stripe::read::ConnectionFault>,
+    /// The trace ID of the upload. Only the last failure of an error has it.
+    #[serde(skip)]
+    pub(crate) trace: Option<TraceId>,
 }
 
 impl fmt::Display for VolumeFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "volume {} at {}: {}", self.volume, self.address, self.reason)
+        write!(f, "volume {} at {}: {}", self.volume, self.address, self.reason)?;
+        self.trace.iter().try_for_each(|trace| write!(f, " (trace {trace})"))
     }
 }
 
@@ -199,7 +203,7 @@ impl Error {
     /// Whether a write was rejected because the container is frozen. With [`Error::Conflict`], the container is frozen
     /// until it is thawed. With [`Error::Unavailable`], it is frozen only while a snapshot is taken.
     pub fn is_frozen(&self) -> bool {
-        self.condition() == Some(ErrorCondition::Frozen)
+        self.is(ErrorCause::Frozen)
     }
 
     /// Whether a write was rejected because the container is a replica. The error is an [`Error::Conflict`].
@@ -210,32 +214,38 @@ impl Error {
     /// For gateways: why a replica rejected the call.
     #[doc(hidden)]
     pub fn replica_refusal(&self) -> Option<ReplicaRefusal> {
-        match self.condition() {
-            Some(ErrorCondition::Replica(refusal)) => Some(refusal),
+        match self.cause() {
+            Some(ErrorCause::Replica(refusal)) => Some(*refusal),
             _ => None,
         }
     }
 
     /// The cause of the failure, if it is one that programs react to.
-    pub fn condition(&self) -> Option<ErrorCondition> {
+    pub fn cause(&self) -> Option<&ErrorCause> {
         match self {
             Self::Invalid(error)
             | Self::Denied(error)
+            | Self::NoSuchContainer(error)
             | Self::Conflict(error)
             | Self::Exhausted(error)
             | Self::Unavailable(error)
-            | Self::Indeterminate(error) => error.condition(),
+            | Self::Indeterminate(error) => error.cause(),
             Self::BelowQuorum { failures, .. } if failures.iter().any(|it| it.unreachable) => {
-                Some(ErrorCondition::Unreachable)
+                Some(&ErrorCause::Unreachable)
             }
             _ => None,
         }
     }
 
+    /// Whether the failure has this cause.
+    pub fn is(&self, cause: ErrorCause) -> bool {
+        self.cause() == Some(&cause)
+    }
+
     /// Whether a login with the right key was rejected because the user or its account is suspended. The error is an
     /// [`Error::Denied`].
     pub fn is_suspended(&self) -> bool {
-        self.condition() == Some(ErrorCondition::Suspended)
+        self.is(ErrorCause::Suspended)
     }
 
     /// Whether the version's retention or legal hold prevented the change.
@@ -243,8 +253,8 @@ impl Error {
         matches!(self, Self::Denied(error) if error.subject == Subject::Object)
     }
 
-    /// The text of an error that involves a server.
-    fn message_mut(&mut self) -> Option<&mut String> {
+    /// The error that a server has sent, or that describes a call to one.
+    fn inner_mut(&mut self) -> Option<&mut model::Error> {
         match self {
             Self::Invalid(error)
             | Self::Denied(error)
@@ -261,9 +271,9 @@ impl Error {
             | Self::Indeterminate(error)
             | Self::Corrupt(error)
             | Self::Drained(error)
-            | Self::Internal(error) => Some(&mut error.message),
-            Self::BelowQuorum { failures, .. } => failures.last_mut().map(|last| &mut last.reason),
-            Self::DeadlineReached { .. }
+            | Self::Internal(error) => Some(error),
+            Self::BelowQuorum { .. }
+            | Self::DeadlineReached { .. }
             | Self::RangeNotSatisfiable { .. }
             | Self::EtagMismatch { .. }
             | Self::LengthMismatch { .. }
@@ -273,36 +283,34 @@ impl Error {
         }
     }
 
+    /// The error in the form that services return, without the advice for an unknown outcome.
+    pub(crate) fn into_model(mut self) -> model::Error {
+        self.inner_mut().cloned().unwrap_or_else(|| model::Error {
+            cause: self.cause().cloned(),
+            ..model::Error::new(self.kind(), Subject::Request, self.to_string())
+        })
+    }
+
+    /// The error of a request that has ended as `kind` after this error of an attempt. `context` precedes the message.
+    pub(crate) fn restated(self, kind: ErrorKind, context: &str) -> Self {
+        self.into_model().restated(kind).prefixed(context).into()
+    }
+
     /// Says what had been done before a call to a server failed.
     pub(crate) fn after(mut self, done: &str) -> Self {
-        if let Some(message) = self.message_mut() {
-            *message = format!("{done}: {message}");
+        if let Some(error) = self.inner_mut() {
+            error.message = format!("{done}: {}", error.message);
         }
         self
     }
 
-    /// Appends the trace ID to errors that involve a server.
+    /// Adds the trace ID to errors that involve a server.
     pub(crate) fn traced(mut self, trace: Option<&TraceId>) -> Self {
-        if let (Some(message), Some(trace)) = (self.message_mut(), trace) {
-            let end = format!("{TRACE_PREFIX}{trace})");
-            if !message.ends_with(&end) {
-                message.push_str(&end);
-            }
-        }
-        self
-    }
-
-    /// Adds the size of the write, if it is known, to an error about a container's or an account's limit.
-    pub(crate) fn with_write_size(mut self, size: Option<u64>) -> Self {
-        if let (Self::Exhausted(error), Some(size)) = (&mut self, size)
-            && matches!(error.subject, Subject::Container | Subject::Account)
-        {
-            let unit = if size == 1 { "byte" } else { "bytes" };
-            let detail = format!("; the rejected write has {size} {unit}");
-            if !error.message.contains(&detail) {
-                let end = error.message.rfind(TRACE_PREFIX).unwrap_or(error.message.len());
-                error.message.insert_str(end, &detail);
-            }
+        let Some(trace) = trace else { return self };
+        if let Self::BelowQuorum { failures, .. } = &mut self {
+            failures.last_mut().into_iter().for_each(|last| last.trace = Some(trace.clone()));
+        } else if let Some(error) = self.inner_mut() {
+            error.trace = Some(trace.clone());
         }
         self
     }
@@ -335,9 +343,6 @@ impl From<model::Error> for Error {
     fn from(error: model::Error) -> Self {
         match (error.kind, error.subject) {
             (ErrorKind::Invalid, _) => Self::Invalid(error),
-            (ErrorKind::Unauthenticated, _) if error.message == WRONG_PASSWORD_IN_0_5 => {
-                Self::Denied(wrong_password())
-            }
             (ErrorKind::Unauthenticated | ErrorKind::Denied, _) => Self::Denied(error),
             (ErrorKind::NotFound, Subject::Account) => Self::NoSuchAccount(error),
             (ErrorKind::NotFound, Subject::Container) => Self::NoSuchContainer(error),
@@ -371,25 +376,19 @@ mod tests {
         let frozen = Frozen::Forever.refusal(&"c".parse().unwrap(), 0).unwrap();
         let trace = "order-7".parse().unwrap();
         let error = Error::from(frozen).traced(None).traced(Some(&trace)).traced(Some(&trace));
-        let text = "container c is frozen until somebody thaws it (trace order-7)";
+        let text = "bucket c is frozen until somebody thaws it (trace order-7)";
         assert_eq!(error.to_string(), text);
         assert!(error.is_frozen());
     }
 
     #[test]
-    fn quota_error_states_the_write_size_once_before_the_trace_id() {
-        let trace = "t".parse().unwrap();
-        let exhausted = |subject| {
-            Error::from(model::Error::new(ErrorKind::Exhausted, subject, "full"))
-                .traced(Some(&trace))
-        };
-        let quota = exhausted(Subject::Container).with_write_size(Some(7)).with_write_size(Some(7));
-        assert_eq!(quota.to_string(), "full; the rejected write has 7 bytes (trace t)");
-        assert_eq!(exhausted(Subject::Account).with_write_size(None).to_string(), "full (trace t)");
-        assert_eq!(
-            exhausted(Subject::Volume).with_write_size(Some(7)).to_string(),
-            "full (trace t)"
-        );
+    fn only_an_unknown_outcome_says_that_the_change_may_have_been_made() {
+        let timeout =
+            || Error::from(model::rejection::overloaded(ErrorKind::Indeterminate, "late"));
+        let repeated = timeout().restated(ErrorKind::Indeterminate, "again: ");
+        assert_eq!(repeated.to_string().matches("the change may have been made").count(), 1);
+        let aborted = timeout().restated(ErrorKind::Unavailable, "the write was aborted; ");
+        assert!(aborted.is(ErrorCause::Overloaded) && !aborted.to_string().contains("may have"));
     }
 
     #[test]
@@ -400,7 +399,9 @@ mod tests {
             reason: "no".into(),
             full,
             unreachable: false,
+            lacks_memory: false,
             fault: None,
+            trace: None,
         };
         let kind =
             |failures| Error::BelowQuorum { metachunk: 0, durable: 0, needed: 5, failures }.kind();

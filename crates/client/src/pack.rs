@@ -32,5 +32,5 @@ fn to_service_error(error: Error) -> model::Error {
         ErrorKind::Exhausted => Subject::Volume,
         _ => Subject::Request,
     };
-    model::Error::new(error.kind(), subject, error.to_string())
+    model::Error { subject, ..error.into_model() }
 }

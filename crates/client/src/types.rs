@@ -13,10 +13,10 @@ pub use crate::{
 pub use cipher::DataKey;
 pub use model::{
     AccountUsage, Assembly, AuthoredEntry, Authorship, BlobId, Body, BucketUsage, ChunkName,
-    ContainerId, ContentId, DocumentKind, Documents, Encryption, ErrorCondition, Extent, Frozen,
-    Grant, Grantee, Hash, KeyHolder, KmsKeyRef, MAX_CONDITIONS, MAX_DOCUMENT_BYTES, MAX_GRANTS,
-    MAX_PARTS, Metachunk, Method, Notes, PartsPage, Permission, Precondition, Protection, Revision,
-    Rules, Sealed, Sizes, Subject, UploadsPage, VersionEdit, VersionId, WriteId, Writer,
-    WriterKind,
+    ContainerId, ContentId, DocumentKind, Documents, Encryption, ErrorCause, Extent, Frozen, Grant,
+    Grantee, Hash, KeyHolder, KmsKeyRef, MAX_CONDITIONS, MAX_DOCUMENT_BYTES, MAX_GRANTS, MAX_PARTS,
+    Metachunk, Method, Notes, PartsPage, Permission, Precondition, Protection, QuotaExcess,
+    QuotaScope, QuotaUnit, Revision, Rules, Sealed, Sizes, Subject, UploadsPage, VersionEdit,
+    VersionId, WriteId, Writer, WriterKind,
 };
 pub use transport::{BoxIo, Connect, PublicKey, SecretError, TcpConnector};

@@ -2,14 +2,13 @@
 
 use crate::format::sentence;
 use client::ErrorKind;
-use diagnosis::words::in_bucket_terms;
 use gateway::{
     NotReadyError,
     http::{body::BodyError, query::InvalidQueryText},
     objects::error::{self, Error},
 };
 use http::StatusCode;
-use model::{ErrorCondition, PartitionId};
+use model::{ErrorCause, PartitionId};
 use std::fmt::Display;
 
 /// The result type of the console's handlers.
@@ -120,7 +119,7 @@ impl ConsoleError {
             Indeterminate => (
                 S::SERVICE_UNAVAILABLE,
                 "The result is unknown",
-                "Check whether the change was made before you try again.",
+                "Go back, and reload that page to see the current state.",
             ),
             Corrupt | Internal => (
                 S::INTERNAL_SERVER_ERROR,
@@ -154,10 +153,7 @@ impl From<Error> for ConsoleError {
             (_, client::Error::NoSuchContainer(_)) => {
                 Self::new(ErrorKind::NotFound, "the bucket does not exist")
             }
-            _ => {
-                let text = in_bucket_terms(&error.to_string(), client_error.condition());
-                Self::new(error.kind(), &text)
-            }
+            _ => Self::new(error.kind(), &error),
         }
     }
 }
@@ -165,12 +161,12 @@ impl From<Error> for ConsoleError {
 /// A write with an unknown result is left out, because its page must say that the change may have been made.
 fn is_outage(error: &client::Error) -> bool {
     error.kind() == ErrorKind::Unavailable
-        && error.condition() == Some(ErrorCondition::LeaderUnresponsive(PartitionId::DIRECTORY))
+        && error.is(ErrorCause::LeaderUnresponsive(PartitionId::DIRECTORY))
 }
 
 impl From<model::Error> for ConsoleError {
     fn from(error: model::Error) -> Self {
-        Self::new(error.kind, &in_bucket_terms(&error.message, error.condition()))
+        Self::new(error.kind, &client::Error::from(error))
     }
 }
 
@@ -181,7 +177,7 @@ impl From<s3::Error> for ConsoleError {
             s3::Code::IDPCommunicationError => ErrorKind::Unavailable,
             _ => ErrorKind::Invalid,
         };
-        Self::new(kind, error.message.trim_start_matches("Access Denied: "))
+        Self::new(kind, error.reason())
     }
 }
 
@@ -206,7 +202,7 @@ impl From<InvalidQueryText> for ConsoleError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::error_condition::leader_unresponsive;
+    use model::rejection::leader_unresponsive;
     use std::time::Duration;
 
     #[test]
@@ -219,5 +215,14 @@ mod tests {
         assert_ne!(shown(ErrorKind::Unavailable, PartitionId(1)), ConsoleError::outage());
         let write = shown(ErrorKind::Indeterminate, PartitionId::DIRECTORY);
         assert_eq!(write.kind, ErrorKind::Indeterminate);
+    }
+
+    #[test]
+    fn an_unknown_outcome_says_that_the_change_may_have_been_made() {
+        let unknown = model::Error::indeterminate("no response");
+        for error in [ConsoleError::from(unknown.clone()), client::Error::from(unknown).into()] {
+            let text = error.sentence_with_field();
+            assert_eq!(text.matches("the change may have been made").count(), 1, "{text}");
+        }
     }
 }

@@ -3,20 +3,7 @@
 pub(crate) mod disks;
 pub(crate) mod volume_name;
 
-use model::{ErrorCondition, Method, Policy, PolicyName};
-
-/// An error's message for a user of buckets. The errors with these conditions say "container", and must keep that word
-/// on the wire, because other releases match them.
-pub fn in_bucket_terms(message: &str, condition: Option<ErrorCondition>) -> String {
-    use ErrorCondition::{Frozen, QuotaExceeded, Replica};
-    if !matches!(condition, Some(Frozen | QuotaExceeded | Replica(_))) {
-        return message.to_owned();
-    }
-    match message.strip_prefix("container ") {
-        Some(rest) => format!("bucket {rest}"),
-        None => message.replacen(": container ", ": bucket ", 1),
-    }
-}
+use model::{Method, Policy, PolicyName};
 
 /// Formats bytes with a binary unit: exact below 1000 bytes, and with up to three significant digits from there on.
 pub fn format_bytes(bytes: u64) -> String {

@@ -1,7 +1,7 @@
 //! Failures, by how much of the import they stop.
 
 use crate::retry::{Cause, is_expired};
-use model::{Error, ErrorKind, Subject, error_condition::UNTRUSTED_CERTIFICATE};
+use model::{Error, ErrorKind, Subject};
 use provider::api::{ApiError, ApiErrorKind};
 use std::{fmt::Display, time::Duration};
 
@@ -96,8 +96,7 @@ fn of_request(server: &str, ca_flag: &str, error: &ApiError) -> Error {
         _ if error.kind == ApiErrorKind::Malformed => ErrorKind::Corrupt,
         _ => ErrorKind::Invalid,
     };
-    let is_untrusted = error.status == 0 && error.message.starts_with(UNTRUSTED_CERTIFICATE);
-    match is_untrusted {
+    match error.kind == ApiErrorKind::Untrusted {
         true => new(kind, format!("{server}: {error}; {ca_flag} takes that file")),
         false => new(kind, format!("{server}: {error}")),
     }

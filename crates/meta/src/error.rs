@@ -1,6 +1,5 @@
 //! Errors that stop a metadata node or prevent its start.
 
-use model::error_condition::mentions_full_disk;
 use std::path::{Path, PathBuf};
 
 /// A failure of the node as a whole. Failures of requests are [`model::Error`]s.
@@ -193,7 +192,8 @@ impl Error {
     pub(crate) fn or_full(self, data_dir: &Path) -> Self {
         let mut cause: Option<&dyn std::error::Error> = Some(&self);
         while let Some(error) = cause {
-            if mentions_full_disk(&error.to_string()) {
+            let text = error.to_string();
+            if text.contains("(os error 28)") || text.contains("(os error 122)") {
                 return Self::Full { path: data_dir.into(), source: Box::new(self) };
             }
             cause = error.source();

@@ -1,6 +1,12 @@
 //! The error that crosses service boundaries.
 
-use crate::ErrorCondition;
+mod cause;
+pub mod rejection;
+mod wire;
+
+pub use cause::{ErrorCause, QuotaExcess, QuotaScope, QuotaUnit, ReplicaRefusal};
+
+use crate::TraceId;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -122,38 +128,69 @@ impl Subject {
 
 /// A failure as services report it: its kind, its subject, and a message that states what failed, where, and what to
 /// do.
-#[derive(Debug, Clone, Eq, Serialize, Deserialize, thiserror::Error)]
-#[error("{message}")]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub struct Error {
     /// The category of the failure.
     pub kind: ErrorKind,
     /// The kind of resource concerned.
     pub subject: Subject,
-    /// The human-readable message.
+    /// The message for people. Programs read the other fields.
     pub message: String,
-    /// The condition, if its sender has named it. Read it with [`Self::condition`]. Recorded replies do not store it.
+    /// The cause, if it is one that callers react to. It is no part of a stored error.
     #[serde(skip)]
-    pub code: Option<ErrorCondition>,
+    pub cause: Option<ErrorCause>,
+    /// The trace ID of the failed call, which the client library adds. It is displayed after the message.
+    #[serde(skip)]
+    pub trace: Option<TraceId>,
 }
 
-/// An error equals its recorded copy, which has no code.
-impl PartialEq for Error {
-    fn eq(&self, other: &Self) -> bool {
-        (self.kind, self.subject, &self.message, self.condition())
-            == (other.kind, other.subject, &other.message, other.condition())
+impl fmt::Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.message)?;
+        self.trace.iter().try_for_each(|trace| write!(f, " (trace {trace})"))
     }
 }
 
 impl Error {
     /// An error about `subject`.
     pub fn new(kind: ErrorKind, subject: Subject, message: impl Into<String>) -> Self {
-        Self { kind, subject, message: message.into(), code: None }
+        Self { kind, subject, message: message.into(), cause: None, trace: None }
     }
 
-    /// Marks the error with a condition, which then holds whatever is added to its message.
+    /// Names the cause.
     #[must_use]
-    pub fn with_condition(self, condition: ErrorCondition) -> Self {
-        Self { code: Some(condition), ..self }
+    pub fn with_cause(self, cause: ErrorCause) -> Self {
+        Self { cause: Some(cause), ..self }
+    }
+
+    /// The cause, if it is one that callers react to.
+    pub fn cause(&self) -> Option<&ErrorCause> {
+        self.cause.as_ref()
+    }
+
+    /// Whether the error has this cause.
+    pub fn is(&self, cause: ErrorCause) -> bool {
+        self.cause == Some(cause)
+    }
+
+    /// Puts a text before the message.
+    #[must_use]
+    pub fn prefixed(self, prefix: &str) -> Self {
+        Self { message: format!("{prefix}{}", self.message), ..self }
+    }
+
+    /// Turns the error of a step or an attempt into an error of the whole request, which has this kind. Only a cause
+    /// that describes the cluster stays: a caller would take any other for the verdict on its request.
+    #[must_use]
+    pub fn restated(self, kind: ErrorKind) -> Self {
+        use ErrorCause::*;
+        let cause = self.cause.filter(|cause| match cause {
+            Overloaded | OtherPublicKey | Unreachable | NoNodeResponded => true,
+            // Callers take these to mean that nothing has changed.
+            SetStaysDown | NeedsLevel => kind == ErrorKind::Unavailable,
+            _ => false,
+        });
+        Self { kind, subject: Subject::Request, cause, ..self }
     }
 
     /// The request is invalid.
@@ -181,3 +218,6 @@ impl Error {
         Self::new(ErrorKind::Internal, Subject::Request, message)
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -23,7 +23,6 @@ mod cluster;
 pub mod cost;
 mod data;
 mod error;
-pub mod error_condition;
 pub mod iam;
 mod id;
 pub mod level;
@@ -50,10 +49,12 @@ pub use cluster::absence::{self, Absence, EmptyPath};
 pub use cluster::capacity::Capacity;
 pub use cluster::class::{Class, VolumeKind, most_common};
 pub use cluster::disks::{disk_losses, fitting_policy, volumes_by_disk};
+pub use cluster::gateway_checks::{CertificateDates, GatewayChecks};
 pub use cluster::goal::{Failures, Goal, Goals, Spread};
 pub use cluster::location::Location;
 pub use cluster::map::{
-    Administrative, ClusterMap, Liveness, Node, Partition, PartitionTable, Volume, VolumeReport,
+    Administrative, ClusterMap, Liveness, Node, Partition, PartitionTable, SERVER_STOPPED, Volume,
+    VolumeReport,
 };
 pub use cluster::members::{MAX_VOTERS, Member, MemberReport, Members, MembersReport};
 pub use cluster::redundancy::Encoding;
@@ -99,8 +100,10 @@ pub use data::small::{MAX_SMALL_BYTES, PACKS_ACCOUNT, PACKS_CONTAINER, SmallByte
 pub use data::timeline::{MAX_TURNS, Recency, Timeline, Turn, TurnKind};
 pub use data::upload::{Assembly, MAX_PARTS, Part, PartsPage, Upload, UploadsPage, UploadsQuery};
 pub use data::writer::{AuthoredEntry, Authorship, VersionEdit, Writer, WriterKind};
-pub use error::{Error, ErrorKind, Subject};
-pub use error_condition::{ErrorCondition, ReplicaRefusal};
+pub use error::{
+    Error, ErrorCause, ErrorKind, QuotaExcess, QuotaScope, QuotaUnit, ReplicaRefusal, Subject,
+    rejection,
+};
 pub use iam::{
     AccountNumber, ClusterFeatures, EffectivePolicy, Identity, IdentityKind, IdentityName, Limits,
     PoliciesBind, PolicyVersion, Principal, Protocol, Session,

@@ -1,9 +1,6 @@
 //! Trace IDs, which identify an application's request in the logs of all servers.
 
-use crate::{
-    Error,
-    error_condition::{MAX_TRACE_ID_BYTES, is_trace_id},
-};
+use crate::Error;
 use std::{fmt, str::FromStr, sync::Arc};
 
 /// An ID that an application assigns to its request: 1 to 128 letters, digits and `-_.:/=+`. It contains no spaces or
@@ -13,7 +10,7 @@ pub struct TraceId(Arc<str>);
 
 impl TraceId {
     /// The longest id, in bytes.
-    pub const MAX_BYTES: usize = MAX_TRACE_ID_BYTES;
+    pub const MAX_BYTES: usize = 128;
 
     /// The id.
     pub fn as_str(&self) -> &str {
@@ -24,7 +21,8 @@ impl TraceId {
 impl FromStr for TraceId {
     type Err = Error;
     fn from_str(s: &str) -> Result<Self, Error> {
-        match is_trace_id(s) {
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:/=+".contains(&byte);
+        match (1..=Self::MAX_BYTES).contains(&s.len()) && s.bytes().all(is_allowed) {
             true => Ok(Self(s.into())),
             false => Err(Error::invalid(format!(
                 "{:?} is not a trace id: use 1 to {} letters, digits and -_.:/=+",

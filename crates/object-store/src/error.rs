@@ -1,7 +1,7 @@
 //! Cairn's errors as those of `object_store`. The source of each is the client library's error.
 
 use crate::bucket::CairnStore;
-use cairn_client::{Error as CairnError, ErrorKind, types::ErrorCondition};
+use cairn_client::{Error as CairnError, ErrorKind, types::ErrorCause};
 use object_store::{Error, path::Path};
 
 const STORE: &str = "Cairn";
@@ -52,16 +52,11 @@ impl CairnStore {
 
 fn with_advice(mut error: CairnError) -> CairnError {
     // After several failed logins, the message no longer has their cause.
-    let is_throttled = matches!(error.condition(), Some(ErrorCondition::LoginThrottled { .. }));
-    let (inner, advice) = match &mut error {
-        CairnError::Denied(inner) if is_throttled => {
-            (inner, "check the credentials that the client was built with")
-        }
-        CairnError::Indeterminate(inner) => {
-            (inner, "the change may have been made, so check before you retry")
-        }
-        _ => return error,
-    };
-    inner.message = format!("{}; {advice}", inner.message);
+    let is_throttled = matches!(error.cause(), Some(ErrorCause::LoginThrottled { .. }));
+    if let CairnError::Denied(denial) = &mut error
+        && is_throttled
+    {
+        denial.message += "; check the credentials that the client was built with";
+    }
     error
 }

@@ -10,8 +10,8 @@ use client::{
 use diagnosis::{RecoveryProgress, RecoveryReport, UnregisteredServer};
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use model::{
-    AccountName, Administrative, BlobId, ContainerName, Liveness, Losses, ObjectName, PartitionId,
-    Recovery, Remains, UploadId, Version, VolumeId,
+    AccountName, Administrative, BlobId, ContainerName, ErrorKind, Liveness, Losses, ObjectName,
+    PartitionId, Recovery, Remains, UploadId, Version, VolumeId,
 };
 use proto::v1::{self, drop_lost_response::Verdict, recoveries_client::RecoveriesClient};
 use serde::Serialize;
@@ -74,8 +74,13 @@ impl Cluster {
     ) -> Result<impl Stream<Item = Result<Bytes, Error>> + Send + use<>, Error> {
         let messages =
             call!(self.metadata, DIRECTORY, Read, RecoveriesClient::backup, v1::Empty {}).await?;
-        Ok(messages.map(|message| {
-            message.map(|message| message.data).map_err(|status| proto::from_status(&status).into())
+        Ok(messages.map(|message| match message.map_err(|status| proto::from_status(&status)) {
+            Ok(message) => Ok(message.data),
+            // A backup changes nothing, so a broken connection leaves no outcome unknown.
+            Err(error) if error.kind == ErrorKind::Indeterminate => {
+                Err(error.restated(ErrorKind::Unavailable).into())
+            }
+            Err(error) => Err(error.into()),
         }))
     }
 

@@ -1,15 +1,16 @@
 //! Conversions between errors and gRPC statuses.
 
 use crate::{LEVEL_HEADER, v1};
-use model::{Error, ErrorCondition, ErrorKind, Subject};
+use model::{Error, ErrorCause, ErrorKind, Subject};
+use std::{io, iter::successors};
 use tonic::{Code, Status, metadata::MetadataValue};
 
 /// Trailer with the kind of an error.
 const KIND: &str = "x-cairn-kind";
 /// Trailer with the subject of an error.
 const SUBJECT: &str = "x-cairn-subject";
-/// Trailer with the condition of an error, if it has one.
-const CONDITION: &str = "x-cairn-condition";
+/// Trailer with the cause of an error.
+const CAUSE: &str = "x-cairn-cause-bin";
 /// Trailer with the address of the leader, at which the caller should retry.
 pub const LEADER: &str = "x-cairn-leader";
 
@@ -50,9 +51,8 @@ pub fn to_status(error: &Error) -> Status {
     let (kind, subject) = numbers(error);
     status.metadata_mut().insert(KIND, number(kind));
     status.metadata_mut().insert(SUBJECT, number(subject));
-    if let Some(condition) = error.condition() {
-        status.metadata_mut().insert(CONDITION, condition.to_wire().into());
-    }
+    let cause = MetadataValue::from_bytes(error.encode_cause().as_bytes());
+    status.metadata_mut().insert_bin(CAUSE, cause);
     status.metadata_mut().insert(LEVEL_HEADER, model::level::HIGHEST.into());
     status
 }
@@ -60,8 +60,8 @@ pub fn to_status(error: &Error) -> Status {
 impl From<Error> for v1::Failure {
     fn from(error: Error) -> Self {
         let (kind, subject) = numbers(&error);
-        let condition = error.condition().map_or(0, ErrorCondition::to_wire);
-        Self { kind: kind as u32, subject: subject as u32, message: error.message, condition }
+        let cause = Some(error.encode_cause());
+        Self { kind: kind as u32, subject: subject as u32, message: error.message, cause }
     }
 }
 
@@ -71,7 +71,7 @@ impl From<v1::Failure> for Error {
         // An unknown kind from a later release is still an error.
         let kind = kind_of(m.kind as usize).unwrap_or(ErrorKind::Internal);
         let error = Self::new(kind, subject.unwrap_or(Subject::Request), m.message);
-        Self { code: ErrorCondition::from_wire(m.condition), ..error }
+        error.with_encoded_cause(m.cause.as_deref().map(str::as_bytes))
     }
 }
 
@@ -82,7 +82,6 @@ pub fn from_status(status: &Status) -> Error {
     let number = |key| -> Option<usize> { status.metadata().get(key)?.to_str().ok()?.parse().ok() };
     let kind = number(KIND).and_then(kind_of);
     let subject = number(SUBJECT).and_then(|n| Subject::ALL.get(n)).copied();
-    let wire = status.metadata().get(CONDITION).and_then(|value| value.to_str().ok()?.parse().ok());
     let error = Error::new(
         kind.unwrap_or(match status.code() {
             Code::Unauthenticated => ErrorKind::Unauthenticated,
@@ -94,7 +93,18 @@ pub fn from_status(status: &Status) -> Error {
         subject.unwrap_or(Subject::Request),
         status.message(),
     );
-    Error { code: wire.and_then(ErrorCondition::from_wire), ..error }
+    if kind.is_none() {
+        return Error { cause: local_cause(status), ..error };
+    }
+    let cause = status.metadata().get_bin(CAUSE).and_then(|value| value.to_bytes().ok());
+    error.with_encoded_cause(cause.as_deref())
+}
+
+/// The cause for which this process has given up the connection.
+fn local_cause(status: &Status) -> Option<ErrorCause> {
+    let mut sources = successors(std::error::Error::source(status), |error| error.source());
+    let failure = sources.find_map(|error| error.downcast_ref::<io::Error>())?;
+    failure.get_ref()?.downcast_ref::<Error>()?.cause.clone()
 }
 
 /// The leader's address in a status, if it has one.
@@ -126,11 +136,20 @@ mod tests {
     }
 
     #[test]
-    fn a_condition_travels_whatever_the_message_says() {
-        let condition = ErrorCondition::LoginThrottled { seconds: 3 };
-        let error = Error::unavailable("reworded").with_condition(condition);
-        assert_eq!(from_status(&to_status(&error)).condition(), Some(condition));
-        assert_eq!(Error::from(v1::Failure::from(error)).condition(), Some(condition));
+    fn a_cause_travels_whatever_the_message_says() {
+        let error =
+            Error::unavailable("reworded").with_cause(ErrorCause::LoginThrottled { seconds: 3 });
+        assert_eq!(from_status(&to_status(&error)), error);
+        assert_eq!(Error::from(v1::Failure::from(error.clone())), error);
+    }
+
+    #[test]
+    fn the_previous_release_sends_only_a_text() {
+        let error = model::rejection::node_needs_level(15);
+        let mut status = to_status(&error);
+        status.metadata_mut().remove_bin(CAUSE);
+        assert_eq!(from_status(&status), error);
+        assert_eq!(Error::from(v1::Failure { cause: None, ..error.clone().into() }), error);
     }
 
     #[test]

@@ -92,8 +92,10 @@ impl From<ApiError> for Error {
                 Self::from_response(error.status, &error.code, &error.headers)
             }
             ApiErrorKind::Malformed => Self::malformed(),
-            // Such as an untrusted certificate, for which retries do not help.
-            ApiErrorKind::Invalid => Self::new(FailureKind::Account, error.message),
+            // Retries do not help.
+            ApiErrorKind::Invalid | ApiErrorKind::Untrusted => {
+                Self::new(FailureKind::Account, error.message)
+            }
             _ => Self::transient(format!("no response from the provider: {error}")),
         }
     }

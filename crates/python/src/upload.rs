@@ -84,10 +84,8 @@ impl Upload {
                 if let Some(state) = state {
                     state.task.abort();
                 }
-                let message = format!(
-                    "the upload did not finish within {timeout:?}: check whether the object \
-                     was stored, or raise write_timeout"
-                );
+                let message =
+                    format!("the upload did not finish within the write_timeout of {timeout:?}");
                 Err(model::Error::indeterminate(message).into())
             }
         }

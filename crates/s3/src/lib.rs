@@ -30,4 +30,4 @@ pub mod version;
 pub mod website;
 pub mod xml;
 
-pub use error::{Code, Error, Result};
+pub use error::{Code, Error, ErrorCause, Result};

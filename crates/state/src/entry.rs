@@ -137,7 +137,7 @@ impl Entry {
     pub fn encode(&self, level: u32) -> Result<Vec<u8>, Error> {
         let needed = self.command.level();
         if needed > level {
-            return Err(model::error_condition::partition_needs_level(needed, level));
+            return Err(model::rejection::partition_needs_level(needed, level));
         }
         if let Command::RaiseFeatureLevel { level } = self.command
             && level > level::HIGHEST

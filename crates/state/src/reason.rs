@@ -3,11 +3,11 @@
 //! The reply to a request is part of the replicated state. A rejection is recorded as a
 //! [`Reason`]: a code with arguments, and no wording. So the messages here can change freely, except that:
 //!
-//! - clients of release 0.5 recognize a frozen container by the end of the message ([`model::Frozen::refused`]);
+//! - clients of release 0.5 recognize a frozen container by the end of the message;
 //! - its gateways recognize the rejections of a replica in the same way ([`ReplicaRefusal`]);
 //! - so a conflict about a container may end with a name only if the message begins with "another job";
-//! - the command line replaces the words "no container" with "no bucket";
-//! - gateways of 0.5 recognize a quota in properties by the start of the message ([`Quota::is_exceeded_error`]).
+//! - its command line replaces the words "no container" with "no bucket";
+//! - gateways of 0.5 recognize a quota by the start of the message.
 //!
 //! A caller who may write or delete need not be allowed to read. So a message about an object or a quota has only what
 //! the request has named, and the rule that rejects it: no ETag, size, version, usage or other name. Older arguments of
@@ -19,13 +19,12 @@ use crate::{
 };
 use model::{
     AccessKeyId, AccountName, AccountNumber, BlobId, ChunkName, Class, ClusterId, ContainerId,
-    ContainerName, ContentId, Error, ErrorCondition, ErrorKind, Failures, IdentityName, KmsKey,
+    ContainerName, ContentId, Error, ErrorCause, ErrorKind, Failures, IdentityName, KmsKey,
     LockMode, MAX_ACCESS_KEYS, MAX_CHUNK_BLOCKS, MAX_CONDITIONS, MAX_DOCUMENT_BYTES, MAX_GRANTS,
     MAX_PARTS, MAX_SMALL_BYTES, MAX_STEP_NAMES, MAX_WIDTH, Method, NodeId, ObjectName, PartitionId,
-    PolicyName, Quota, ReplicaRefusal, Role, SetId, Subject, UploadId, Usage, UserName, Version,
-    VolumeId, Which, Worker, WorkerChange, WriteId,
-    error_condition::{FROZEN_FOR_GOOD, FROZEN_UNTIL_THAWED},
-    iam::MAX_IDENTITIES,
+    PolicyName, Quota, QuotaExcess, QuotaScope, QuotaUnit, ReplicaRefusal, Role, SetId, Subject,
+    UploadId, Usage, UserName, Version, VolumeId, Which, Worker, WorkerChange, WriteId,
+    iam::MAX_IDENTITIES, rejection::FROZEN_UNTIL_THAWED,
 };
 use serde::{Deserialize, Serialize};
 use std::fmt::Display;
@@ -50,7 +49,7 @@ macro_rules! reasons {
                     $(Self::$name $({ $($field),* })? => {
                         $($(let _ = $field;)*)?
                         let error = Error::new(ErrorKind::$kind, Subject::$subject, $message);
-                        Error { code: self.condition(), ..error }
+                        Error { cause: self.cause(), ..error }
                     })*
                 }
             }
@@ -194,7 +193,7 @@ reasons! {
     AccountQuotaExceeded {
         account: AccountName, quota: Quota, before: Usage, after: Usage
     } => Exhausted, Account,
-        message_of(quota.check((Subject::Account, account), *before, *after));
+        message_of(quota.check(QuotaScope::Account(account.clone()), *before, *after));
     EmptyPropertyKey => Invalid, Request,
         "the key of a property must not be empty";
     PropertiesTooLarge { bytes: usize } => Invalid, Request,
@@ -216,7 +215,7 @@ reasons! {
     ContainerFrozenForSnapshot { container: ContainerName } => Unavailable, Container,
         format!("bucket {container} is frozen while a snapshot of it is made: try again later");
     LeaseOnFrozenContainer { container: ContainerName } => Conflict, Container,
-        format!("cannot start the snapshot: bucket {container} {FROZEN_FOR_GOOD}");
+        format!("cannot start the snapshot: bucket {container} is frozen for good");
     FrozenByOtherJob { container: ContainerName } => Unavailable, Container,
         format!("another job has frozen bucket {container}: try again when it has finished");
     InvalidFreezeLease { until: u64, now: u64 } => Invalid, Request,
@@ -231,15 +230,11 @@ reasons! {
     ByteLimitExceeded {
         container: ContainerName, quota: u64, used: u64, size: u64
     } => Exhausted, Container,
-        format!(
-            "bucket {container} has a quota of {}, and the write does not fit: delete objects, \
-             abort open uploads, or have the quota raised",
-            count(quota, "byte")
-        );
+        byte_limit_error(container, *quota).message;
     ContainerQuotaExceeded {
         container: ContainerName, quota: Quota, before: Usage, after: Usage
     } => Exhausted, Container,
-        message_of(quota.check((Subject::Container, container), *before, *after));
+        message_of(quota.check(QuotaScope::Bucket(container.clone()), *before, *after));
     ConfigurationTooLarge => Invalid, Request,
         format!("a bucket configuration must not be larger than {MAX_DOCUMENT_BYTES} bytes");
     JobNotAvailable => Conflict, Request,
@@ -685,7 +680,7 @@ reasons! {
             "this version of object {object} is still locked: its \
              retention has ended only by a downtime or a jump of the clock, so the clock may be \
              wrong. If it is right, an operator can run `cairn cluster set --confirm-clock`, \
-             or start the server with --trust-clock"
+             or set `trust_clock = true` in the server's settings"
         );
 
     // Healing
@@ -765,17 +760,24 @@ fn count(number: impl Display, noun: &str) -> String {
 }
 
 impl Reason {
-    /// The condition to which callers react, if there is one.
-    fn condition(&self) -> Option<ErrorCondition> {
-        use ErrorCondition::{Frozen, QuotaExceeded, Replica};
+    /// The cause to which callers react, if there is one.
+    fn cause(&self) -> Option<ErrorCause> {
+        use ErrorCause::{Frozen, Replica};
         match self {
+            Self::NoSuchContainer { id } => Some(ErrorCause::NoSuchContainer(*id)),
             Self::ContainerFrozen { .. }
             | Self::ContainerFrozenForSnapshot { .. }
             | Self::LeaseOnFrozenContainer { .. }
             | Self::FrozenByOtherJob { .. }
             | Self::ContainerFenced { .. } => Some(Frozen),
-            Self::AccountQuotaExceeded { .. } | Self::ContainerQuotaExceeded { .. } => {
-                Some(QuotaExceeded)
+            Self::AccountQuotaExceeded { account, quota, before, after } => {
+                quota.check(QuotaScope::Account(account.clone()), *before, *after).err()?.cause
+            }
+            Self::ContainerQuotaExceeded { container, quota, before, after } => {
+                quota.check(QuotaScope::Bucket(container.clone()), *before, *after).err()?.cause
+            }
+            Self::ByteLimitExceeded { container, quota, .. } => {
+                byte_limit_error(container, *quota).cause
             }
             Self::ReplicaReadOnly { .. } => Some(Replica(ReplicaRefusal::ReadOnly)),
             Self::NotReplica { .. } => Some(Replica(ReplicaRefusal::NotReplica)),
@@ -785,6 +787,11 @@ impl Reason {
             _ => None,
         }
     }
+}
+
+fn byte_limit_error(container: &ContainerName, limit: u64) -> Error {
+    let scope = QuotaScope::Bucket(container.clone());
+    QuotaExcess { scope, unit: QuotaUnit::Bytes, limit }.into()
 }
 
 /// The message of a check in `model`, repeated on the arguments that failed it.

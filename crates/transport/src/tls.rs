@@ -15,7 +15,6 @@ pub use wording::connection_problem;
 use crate::{App, BoxIo, Connect, Secret, TcpConnector};
 use boxed::boxed;
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
-use model::error_condition::OTHER_PUBLIC_KEY;
 use parking_lot::RwLock;
 use ring::signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey};
 use std::{fmt, io, net::Ipv4Addr, str::FromStr, sync::Arc, time::Duration};
@@ -148,9 +147,7 @@ impl TlsConnector {
             let handshake =
                 tls.connect_with(name, io, |tls| tls.set_buffer_limit(Some(WRITE_BYTES)));
             let secured = tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await?;
-            secured.map_err(|error| {
-                io::Error::new(error.kind(), format!("TLS failed: {}", connection_problem(&error)))
-            })
+            secured.map_err(wording::handshake_failure)
         }
         .boxed()
     }
@@ -212,7 +209,7 @@ impl ServerCertVerifier for TrustedKeys {
         let trusted = self.0.read();
         match trusted.as_ref().is_none_or(|keys| keys.iter().any(is_presented)) {
             true => Ok(ServerCertVerified::assertion()),
-            false => Err(rustls::Error::General(OTHER_PUBLIC_KEY.to_owned())),
+            false => Err(CertificateError::ApplicationVerificationFailure.into()),
         }
     }
 

@@ -63,7 +63,7 @@ async fn remove_shared_passwords(
         match apply::shared_passwords::remove(client, declarations, &user).await {
             Ok(true) => output.warning(&apply::shared_passwords::notice(&user)),
             Ok(false) => {}
-            Err(error) if error.condition() == Some(model::ErrorCondition::NeedsLevel) => break,
+            Err(error) if error.is(model::ErrorCause::NeedsLevel) => break,
             Err(error) => return Err(error.into()),
         }
     }
@@ -137,8 +137,9 @@ async fn bucket_warnings(
         warnings.extend(rules.lacks_versions(versioning).map(str::to_owned));
     }
     if let Some(mut container) = existing.filter(|_| has_quota) {
-        let [_, count_key] = Quota::CONTAINER_PROPERTIES;
+        let [bytes_key, count_key] = Quota::CONTAINER_PROPERTIES;
         container.quota = bucket.quota.unwrap_or(container.quota);
+        set_limit(&mut container.properties, bytes_key, bucket.quota);
         set_limit(&mut container.properties, count_key, bucket.max_objects);
         warnings.extend(unworkable::full_bucket(&container));
     }

@@ -12,7 +12,7 @@ use crate::{
 use client::{Client, ErrorKind};
 use diagnosis::declarations::{REPORT_LIFETIME, expired_reports, report, report_key};
 use gateway::OperatorPair;
-use model::{AccountName, Backoff, ErrorCondition, SYSTEM_ACCOUNT};
+use model::{AccountName, Backoff, ErrorCause, SYSTEM_ACCOUNT};
 use parking_lot::Mutex;
 use std::{
     path::Path,
@@ -332,7 +332,7 @@ impl Outcome {
     /// Whether declarations need an absent replica set. The daemon serves the other sets meanwhile.
     fn awaits_set(&self) -> bool {
         let error = self.failure.as_ref().and_then(|it| it.downcast_ref::<client::Error>());
-        error.is_some_and(|error| error.condition() == Some(ErrorCondition::SetStaysDown))
+        error.is_some_and(|error| error.is(ErrorCause::SetStaysDown))
     }
 
     /// The failure, if a retry may succeed. A missing feature level is *unavailable* too, but waits for an operator.
@@ -341,7 +341,7 @@ impl Outcome {
         let error = failure.downcast_ref::<client::Error>()?;
         let is_transient =
             matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Indeterminate)
-                && error.condition() != Some(ErrorCondition::NeedsLevel);
+                && !error.is(ErrorCause::NeedsLevel);
         is_transient.then_some(failure)
     }
 

@@ -14,9 +14,7 @@ use client::Client;
 use diagnosis::is_loopback;
 use futures::future::join_all;
 use meta::Node;
-use model::{
-    Administrative, ErrorCondition, ErrorKind, Liveness, MAX_VOTERS, NodeId, SetId, Volume,
-};
+use model::{Administrative, ErrorCause, ErrorKind, Liveness, MAX_VOTERS, NodeId, SetId, Volume};
 use operator::ClientExt;
 use proto::v1::{IdentifyRequest, IdentifyResponse, peer_client::PeerClient};
 use std::{path::Path, sync::Arc, time::Duration};
@@ -147,8 +145,7 @@ async fn cluster_exists(
 }
 
 fn has_other_secret(error: &model::Error) -> bool {
-    error.kind == ErrorKind::Unauthenticated
-        || error.condition() == Some(ErrorCondition::OtherPublicKey)
+    error.kind == ErrorKind::Unauthenticated || error.is(ErrorCause::OtherPublicKey)
 }
 
 /// Whether a peer outside set 0 responds, and belongs to a cluster.

@@ -10,7 +10,7 @@
 //! | `COPY` with `destination: {name}` | 201, `x-cairn-bytes` |
 //!
 //! PUT accepts blocks and footer in their stored form, with `x-cairn-origin` if the origin is not the blob
-//! in the name. Errors have the header `x-cairn-kind` and a body `{"kind", "message"}`.
+//! in the name. Errors have the header `x-cairn-kind` and a body `{"kind", "message", "cause"}`.
 //!
 //! Daemons may do everything. Other callers send a capability for the method in `x-cairn-capability`; GET
 //! and HEAD share one. COPY needs a read capability there, and one to create the copy in

@@ -17,8 +17,8 @@ use committed::CommittedSaver;
 use disk::DiskSpace;
 use futures::future::join_all;
 use model::{
-    Backoff, ChunkName, ClusterId, Drive, Error, ErrorKind, Location, RequestId, Subject, Vitals,
-    VolumeId, VolumeReport, Worker, WorkerSetting, error_condition::SERVER_STOPPED,
+    Backoff, ChunkName, ClusterId, Drive, Error, ErrorKind, Location, RequestId, SERVER_STOPPED,
+    Subject, Vitals, VolumeId, VolumeReport, Worker, WorkerSetting,
 };
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use tokio::time::Instant;
@@ -346,13 +346,14 @@ impl HeartbeatSender {
         for (((volume, state), score), disk) in self.states.iter().zip(scores).zip(disks) {
             let (true, Some(id)) = (state.registered, volume.id()) else { continue };
             let failed = volume.health().problem().or_else(|| failure.map(str::to_owned));
-            let DiskSpace { total, free, .. } = state.space();
+            let DiskSpace { total, free, inodes, .. } = state.space();
             let vitals = Vitals {
                 latency_micros: volume.health().calls().latency_micros(),
                 scrub: volume.remote.is_none().then(|| scrub_settings.status(volume)),
                 trouble: volume.remote_problem(),
                 shortage: state.score.full_reason().map(|shortage| shortage.to_string()),
                 disk,
+                few_inodes: inodes.is_some_and(|inodes| inodes.free < inodes.total / 10),
                 ..Vitals::default()
             };
             // A score of 0 without a reason counts as full. A hang, for example, may have ended since the measurement.

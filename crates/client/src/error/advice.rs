@@ -2,21 +2,21 @@
 
 use super::Error;
 use model::{
-    AccountName, ContainerId, ContainerName, ErrorCondition, ErrorKind, Subject,
-    error_condition::CHECK_CREDENTIALS, text::shell_word,
+    AccountName, ContainerId, ContainerName, ErrorCause, ErrorKind, Subject, text::shell_word,
 };
 
 impl Error {
-    /// Replaces the ID of a missing container with its names. Scripts match the words before the ID, so those stay.
-    /// `name_owner` is the account that has a bucket of this name.
+    /// Names a missing container, which the metadata nodes know only by its ID. `name_owner` is the account that has a
+    /// bucket of this name.
     pub(crate) fn with_container_names(
         mut self,
         account: &AccountName,
         container: &ContainerName,
         name_owner: Option<&AccountName>,
     ) -> Self {
-        if let Self::NoSuchContainer(error) = &mut self {
-            let id = ContainerId::of(account, container).to_string();
+        if let Self::NoSuchContainer(error) = &mut self
+            && error.is(ErrorCause::NoSuchContainer(ContainerId::of(account, container)))
+        {
             let advice = match name_owner {
                 Some(owner) => format!("s3://{container} belongs to account {owner}"),
                 None => format!(
@@ -25,8 +25,8 @@ impl Error {
                     shell_word(account.as_str())
                 ),
             };
-            let names = format!("{container} in account {account}: {advice}");
-            error.message = error.message.replacen(&id, &names, 1);
+            error.message =
+                format!("there is no bucket {container} in account {account}: {advice}");
         }
         self
     }
@@ -48,9 +48,9 @@ impl Error {
     /// Adds the remedy to the rejection of the client's own password.
     pub(crate) fn with_password_advice(mut self) -> Self {
         if let Self::Denied(error) = &mut self
-            && error.condition() == Some(ErrorCondition::WrongPassword)
+            && error.is(ErrorCause::WrongPassword)
         {
-            error.message += CHECK_CREDENTIALS;
+            error.message += "; check the credentials that the client was created with";
         }
         self
     }
@@ -60,7 +60,7 @@ impl Error {
         if let (Self::Unavailable(error) | Self::Indeterminate(error), Some(advice)) =
             (&mut self, advice)
         {
-            error.code = error.condition().or(Some(ErrorCondition::Unreachable));
+            error.cause.get_or_insert(ErrorCause::Unreachable);
             error.message += &advice;
         }
         self
@@ -83,11 +83,11 @@ mod tests {
     #[test]
     fn a_missing_container_is_named_in_a_command_that_a_shell_accepts() {
         let (account, container) = ("acme".parse().unwrap(), "my photos".parse().unwrap());
-        let message = format!("there is no container {}", ContainerId::of(&account, &container));
-        let error = Error::from(model::Error::not_found(Subject::Container, message));
+        let cause = ErrorCause::NoSuchContainer(ContainerId::of(&account, &container));
+        let error = Error::from(model::Error::not_found(Subject::Container, "").with_cause(cause));
         assert_eq!(
             error.with_container_names(&account, &container, None).to_string(),
-            "there is no container my photos in account acme: check both names, or create the \
+            "there is no bucket my photos in account acme: check both names, or create the \
              bucket with `cairn bucket create 'my photos' -a acme`"
         );
     }

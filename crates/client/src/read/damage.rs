@@ -72,7 +72,9 @@ impl Damages {
             ChunkLoss::Corrupt(_) => (found, DamageKind::Corrupt),
             ChunkLoss::Slow => (found, DamageKind::Slow),
             ChunkLoss::Interrupted(_) => (suspected, DamageKind::Corrupt),
-            ChunkLoss::NoResponse(..) | ChunkLoss::Unreachable(_) => return,
+            ChunkLoss::NoResponse(..) | ChunkLoss::TooManyTransfers | ChunkLoss::Unreachable(_) => {
+                return;
+            }
         };
         if !damages.iter().any(|d| d.chunk == chunk && d.volume == volume) {
             damages.push(Damage { chunk, volume, kind, detail: loss.to_string() });

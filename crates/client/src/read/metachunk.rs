@@ -10,7 +10,7 @@ use crate::{
     rpc::chunk_servers::{MEMORY_RETRY_DELAY, MEMORY_TIMEOUT, VolumeRef},
 };
 use bytes::Bytes;
-use model::{BlobId, Extent, Metachunk, Method, error_condition::TOO_MANY_TRANSFERS};
+use model::{BlobId, Extent, Metachunk, Method};
 use std::ops::Range;
 use stripe::read::{
     ChunkLoss, ChunkSources, ChunkStream, Fragment, PositionMask, StripeData, StripeReader, has,
@@ -98,9 +98,7 @@ impl<'a> MetachunkReader<'a> {
 
     /// Whether a server has refused a chunk because its transfer memory is used up.
     fn lacks_memory(&self) -> bool {
-        self.losses.iter().any(
-            |(_, loss)| matches!(loss, ChunkLoss::Unreachable(reason) if reason == TOO_MANY_TRANSFERS),
-        )
+        self.losses.iter().any(|(_, loss)| *loss == ChunkLoss::TooManyTransfers)
     }
 
     fn metachunk(&self) -> Result<(&Extent, &Metachunk), Error> {
@@ -280,7 +278,7 @@ impl ChunkSources<BlockStream> for MetachunkReader<'_> {
                     .is_some_and(|s| self.context.servers.is_overloaded(&s.volume))
         };
         if self.lacks_memory() || self.losses.iter().any(timed_out_in_queue) {
-            return model::error_condition::disks_overloaded().into();
+            return model::rejection::disks_overloaded().into();
         }
         let reasons: Vec<_> = self
             .losses

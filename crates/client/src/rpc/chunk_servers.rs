@@ -173,13 +173,15 @@ pub(crate) struct ChunkPutError {
     pub(crate) reason: String,
     /// Whether the volume is full.
     pub(crate) full: bool,
+    /// Whether the transfer memory of the server is used up.
+    pub(crate) lacks_memory: bool,
     /// Set if the request got no response.
     pub(crate) fault: Option<ConnectionFault>,
 }
 
 impl ChunkPutError {
     pub(crate) fn new(reason: impl Into<String>) -> Self {
-        Self { reason: reason.into(), full: false, fault: None }
+        Self { reason: reason.into(), full: false, lacks_memory: false, fault: None }
     }
 
     fn no_response(error: &PoolError) -> Self {
@@ -188,7 +190,12 @@ impl ChunkPutError {
 
     async fn refused(response: Response<impl http_body::Body<Data = Bytes> + Unpin>) -> Self {
         let full = response.status() == StatusCode::INSUFFICIENT_STORAGE;
-        Self { full, ..Self::new(error_message(response).await) }
+        let error = response_error(response).await;
+        Self {
+            full,
+            lacks_memory: error.is(model::ErrorCause::TooManyTransfers),
+            ..Self::new(error.message)
+        }
     }
 }
 
@@ -240,10 +247,13 @@ fn unanswered_read(error: PoolError) -> ChunkLoss {
 #[derive(Deserialize)]
 struct ChunkErrorBody {
     message: String,
+    cause: Option<String>,
 }
 
-/// Returns the message of an error response, or else its status and raw body.
-async fn error_message(response: Response<impl http_body::Body<Data = Bytes> + Unpin>) -> String {
+/// Returns the message and the cause of an error response, or else its status and raw body.
+async fn response_error(
+    response: Response<impl http_body::Body<Data = Bytes> + Unpin>,
+) -> model::Error {
     let (status, mut frames, mut body) = (response.status(), response.into_body(), Vec::new());
     let read = async {
         while body.len() < MAX_ERROR_BODY_BYTES
@@ -252,24 +262,25 @@ async fn error_message(response: Response<impl http_body::Body<Data = Bytes> + U
             body.extend(frame.into_data().unwrap_or_default().iter().take(MAX_ERROR_BODY_BYTES));
         }
     };
-    match timeout(REQUEST_TIMEOUT, read).await {
-        Ok(()) => {
-            if let Ok(error_body) = serde_json::from_slice::<ChunkErrorBody>(&body) {
-                return error_body.message;
-            }
-            let text = String::from_utf8_lossy(&body).trim().to_owned();
-            if text.is_empty() { status.to_string() } else { format!("{status}: {text}") }
-        }
-        Err(_) => status.to_string(),
+    if timeout(REQUEST_TIMEOUT, read).await.is_err() || body.trim_ascii().is_empty() {
+        return model::Error::unavailable(status.to_string());
     }
+    let Ok(ChunkErrorBody { message, cause }) = serde_json::from_slice(&body) else {
+        let text = String::from_utf8_lossy(body.trim_ascii());
+        return model::Error::unavailable(format!("{status}: {text}"));
+    };
+    model::Error::unavailable(message).with_encoded_cause(cause.as_deref().map(str::as_bytes))
 }
 
 /// Classifies the error response to a read. A chunk that the server's disk cannot read is corrupt.
 async fn read_failure(response: Response<impl http_body::Body<Data = Bytes> + Unpin>) -> ChunkLoss {
     let kind = response.headers().get(ERROR_KIND);
-    match kind.is_some_and(|kind| kind == ErrorKind::Corrupt.as_str()) {
-        true => ChunkLoss::Corrupt(error_message(response).await),
-        false => ChunkLoss::Unreachable(error_message(response).await),
+    let is_corrupt = kind.is_some_and(|kind| kind == ErrorKind::Corrupt.as_str());
+    let error = response_error(response).await;
+    match error.cause {
+        Some(model::ErrorCause::TooManyTransfers) => ChunkLoss::TooManyTransfers,
+        _ if is_corrupt => ChunkLoss::Corrupt(error.message),
+        _ => ChunkLoss::Unreachable(error.message),
     }
 }
 
@@ -556,7 +567,7 @@ impl ChunkClient {
         match response.status() {
             status if status.is_success() => Ok(true),
             StatusCode::NOT_FOUND | StatusCode::GONE => Ok(false),
-            _ => Err(error_message(response).await),
+            _ => Err(response_error(response).await.message),
         }
     }
 }

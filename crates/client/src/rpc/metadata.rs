@@ -27,8 +27,8 @@ use failover::{CallFailure, HEDGE_DELAY, MAX_BACKOFF};
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 use map_cache::CachedMap;
 use model::{
-    AccountName, ClusterMap, ContainerId, ContainerName, ErrorCondition, ErrorKind, PartitionId,
-    Slot, Subject, TraceId,
+    AccountName, ClusterMap, ContainerId, ContainerName, ErrorCause, ErrorKind, PartitionId, Slot,
+    TraceId,
 };
 use parking_lot::Mutex;
 use rejection::explain_timeout;
@@ -172,6 +172,8 @@ pub struct MetadataRpc {
     absolute_deadline: Option<Instant>,
     /// Whether account quotas apply to the calls, regardless of the caller's role.
     within_quotas: bool,
+    /// Whether errors leave out which quota a write exceeds.
+    hides_quotas: bool,
     /// Whether the calls are marked as a gateway's.
     is_gateway: bool,
     /// Whether look-ups accept a recent view in place of a linearizable one.
@@ -249,6 +251,7 @@ impl MetadataRpc {
             trace: None,
             absolute_deadline: None,
             within_quotas: false,
+            hides_quotas: false,
             is_gateway: false,
             accepts_recent: false,
             needs_unique_names: false,
@@ -302,6 +305,11 @@ impl MetadataRpc {
         Self { within_quotas: true, ..self.with_deadline(self.absolute_deadline) }
     }
 
+    /// Returns a handle whose errors name no quota.
+    pub(crate) fn hiding_quotas(&self) -> Self {
+        Self { hides_quotas: true, ..self.with_deadline(self.absolute_deadline) }
+    }
+
     /// Returns a handle whose calls are marked as a gateway's.
     pub(crate) fn of_gateway(&self) -> Self {
         Self { is_gateway: true, ..self.with_deadline(self.absolute_deadline) }
@@ -348,6 +356,7 @@ impl MetadataRpc {
             trace: self.trace.clone(),
             absolute_deadline: deadline,
             within_quotas: self.within_quotas,
+            hides_quotas: self.hides_quotas,
             is_gateway: self.is_gateway,
             accepts_recent: self.accepts_recent,
             needs_unique_names: self.needs_unique_names,
@@ -405,6 +414,13 @@ impl MetadataRpc {
         }
         if let (Some(progress), Error::Exhausted(cause)) = (&self.progress, &error) {
             progress.note_error(cause);
+        }
+        if let Error::Exhausted(rejection) = &mut error
+            && let Some(model::ErrorCause::QuotaExceeded(excess)) = &mut rejection.cause
+            && self.hides_quotas
+        {
+            *excess = None;
+            rejection.message = "the write exceeds a quota".to_owned();
         }
         error.traced(self.trace.as_ref())
     }
@@ -553,7 +569,9 @@ impl MetadataRpc {
         let is_final = failure.is_partition_verdict() && !is_abandoned.load(Ordering::Relaxed);
         let error = Error::from(failure.error);
         Err(match may_be_applied && !is_final {
-            true => Error::indeterminate(format!("an earlier attempt got no response; {error}")),
+            true => {
+                error.restated(ErrorKind::Indeterminate, "an earlier attempt got no response; ")
+            }
             false => error,
         })
     }
@@ -630,9 +648,7 @@ impl MetadataRpc {
         if failure.retryable {
             failure.error.message = format!("{address}: {}", failure.error.message);
         }
-        if failure.error.condition() == Some(ErrorCondition::OtherPublicKey)
-            && self.is_last_untrusted(address)
-        {
+        if failure.error.is(ErrorCause::OtherPublicKey) && self.is_last_untrusted(address) {
             failure.error.kind = ErrorKind::Unauthenticated;
             failure.error.message += CHECK_PUBLIC_KEY;
             failure.retryable = false;
@@ -682,20 +698,14 @@ impl MetadataRpc {
     }
 
     fn gave_up_error(&self, last_error: model::Error, indeterminate: bool) -> Error {
-        let message = match self.absolute_deadline {
+        let context = match self.absolute_deadline {
             Some(deadline) if deadline <= Instant::now() + MAX_BACKOFF => {
-                format!("gave up at the deadline; last attempt: {last_error}")
+                "gave up at the deadline; last attempt: ".to_owned()
             }
-            _ => format!("gave up after {:?}; last attempt: {last_error}", self.call_timeout),
+            _ => format!("gave up after {:?}; last attempt: ", self.call_timeout),
         };
-        // These conditions describe the whole call. Any other describes only its last attempt.
-        let code = last_error.condition().filter(|condition| match condition {
-            ErrorCondition::Overloaded | ErrorCondition::OtherPublicKey => true,
-            ErrorCondition::SetStaysDown => !indeterminate,
-            _ => false,
-        });
         let kind = if indeterminate { ErrorKind::Indeterminate } else { ErrorKind::Unavailable };
-        model::Error { code, ..model::Error::new(kind, Subject::Request, message) }.into()
+        last_error.restated(kind).prefixed(&context).into()
     }
 
     pub(crate) fn record_leader(&self, partition: PartitionId, leader: Option<String>) {

@@ -121,8 +121,8 @@ impl HttpHandler for FaultyHandler {
                     self.inner.respond(request).await
                 }
                 (_, Some(VolumeFault::NoMemory)) => {
-                    let body =
-                        serde_json::json!({"message": model::error_condition::TOO_MANY_TRANSFERS});
+                    let cause = model::rejection::too_many_transfers().encode_cause();
+                    let body = serde_json::json!({"message": "no memory", "cause": cause});
                     unavailable_response().map(|_| transport::full_body(body.to_string()))
                 }
                 _ => self.inner.respond(request).await,

@@ -5,7 +5,7 @@ use crate::{
     Source,
     rpc::volume_health::{MAX_QUEUE_TIME, QueuedRequest},
 };
-use model::{ErrorCondition, Metachunk, VolumeId};
+use model::{ErrorCause, Metachunk, VolumeId};
 use std::time::Duration;
 use tokio::io::AsyncWriteExt;
 
@@ -63,7 +63,7 @@ async fn a_lasting_backlog_turns_a_new_upload_away() {
         never = backlog => never,
         written = cluster.write(&policy, test_data(1000)) => written,
     };
-    assert_eq!(written.unwrap_err().condition(), Some(ErrorCondition::Overloaded));
+    assert_eq!(written.unwrap_err().cause(), Some(&ErrorCause::Overloaded));
 }
 
 #[tokio::test]
@@ -71,7 +71,7 @@ async fn a_server_without_memory_turns_an_upload_away_and_costs_no_chunk() {
     let cluster = ChunkFixture::new(3).await;
     cluster.inject_fault(1, VolumeFault::NoMemory);
     let written = cluster.write(&policy("plain/nb_copy=3", 64), test_data(1000)).await;
-    assert_eq!(written.unwrap_err().condition(), Some(ErrorCondition::Overloaded));
+    assert_eq!(written.unwrap_err().cause(), Some(&ErrorCause::Overloaded));
 }
 
 /// Gives the servers their memory back once they have refused a volume's requests several times.

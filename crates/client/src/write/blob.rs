@@ -14,7 +14,7 @@ use crate::{
         },
     },
 };
-use model::{Administrative, BlobId, ErrorCondition, ObjectName};
+use model::{Administrative, BlobId, ErrorCause, ObjectName};
 use std::sync::Arc;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -49,7 +49,7 @@ impl BlobWrite<'_> {
         let mut writer = self.relocating_writer(size, md5)?;
         loop {
             let error = match writer.write(source.attempt()).await {
-                Err(error) if error.condition() == Some(ErrorCondition::Overloaded) => error,
+                Err(error) if error.is(ErrorCause::Overloaded) => error,
                 outcome => return outcome,
             };
             if !source.rewind() {

@@ -112,7 +112,7 @@ impl<'a> ExtentCopy<'a> {
             .buffer_unordered(MAX_CONCURRENT_COPIES);
         while let Some((task, result)) = copies.next().await {
             let ChunkCopyTask { extent, metachunk: number, position, ref volume, .. } = task;
-            let ChunkPutError { reason, full, fault } = match result {
+            let ChunkPutError { reason, full, lacks_memory, fault } = match result {
                 Ok(()) => {
                     let metachunk = &mut self.extents[extent].metachunks[number];
                     metachunk.volumes[position] = Some(volume.id);
@@ -131,7 +131,9 @@ impl<'a> ExtentCopy<'a> {
                 reason,
                 full,
                 unreachable: false,
+                lacks_memory,
                 fault,
+                trace: None,
             });
             self.failed_tasks.push(task);
         }

@@ -75,7 +75,7 @@ where
             {
                 Error::DeadlineReached { stage: "the commit" }
             } else if outcome_unknown {
-                Error::unavailable(format!("the write was aborted; {error}"))
+                error.restated(ErrorKind::Unavailable, "the write was aborted; ")
             } else {
                 error
             })
@@ -86,9 +86,8 @@ where
         Err(Error::Conflict(_) | Error::AlreadyExists(_)) => {
             let resend = send(metadata.without_deadline()).await;
             resend.map_err(|resend_error| {
-                Error::indeterminate(format!(
-                    "the write was committed, but the response was lost: {resend_error}"
-                ))
+                let context = "the write was committed, but the response was lost: ";
+                resend_error.restated(ErrorKind::Indeterminate, context)
             })
         }
         // The abort failed too, so return the original error: a rejection is final, and an unknown outcome stays

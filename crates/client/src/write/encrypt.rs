@@ -15,7 +15,7 @@ use crate::{
 use bytes::{BufMut, Bytes, BytesMut};
 use cipher::{Encryptor, Format, SEGMENT_BYTES, StreamId, StreamKey, WrappingKey};
 use futures::stream;
-use model::{ErrorCondition, Hash, ObjectName, UploadId};
+use model::{ErrorCause, Hash, ObjectName, UploadId};
 use multimd5::{Hashers, Md5Stream};
 use proto::v1::{self, data_keys_client::DataKeysClient};
 use std::{
@@ -71,7 +71,7 @@ impl KeySource {
 /// Whether a write was rejected as plaintext. A writer learns of default encryption only in this way, so that other
 /// writes need no further call.
 pub(crate) fn needs_encryption(error: &Error) -> bool {
-    error.condition() == Some(ErrorCondition::NeedsEncryption)
+    error.is(ErrorCause::NeedsEncryption)
 }
 
 /// Returns a key with which to repeat a write that [`needs_encryption`].

@@ -221,9 +221,9 @@ impl<'a> SmallWrite<'a> {
             (Ok(v1::SmallResponse { outcome: Some(Outcome::Stored(stored)), policy, .. }), _) => {
                 self.to_outcome(stored, &policy)
             }
-            (Err(Error::Precondition(_)), Error::Indeterminate(error)) => {
-                Err(self
-                    .refine_error(Error::unavailable(format!("the write was aborted; {error}"))))
+            (Err(Error::Precondition(_)), error @ Error::Indeterminate(_)) => {
+                let aborted = error.restated(ErrorKind::Unavailable, "the write was aborted; ");
+                Err(self.refine_error(aborted))
             }
             (Err(Error::Precondition(_)), error) => Err(self.refine_error(error)),
             (_, error @ Error::Indeterminate(_)) => Err(error),
@@ -231,19 +231,19 @@ impl<'a> SmallWrite<'a> {
                 Err(Error::indeterminate("an attempt got no response before the deadline"))
             }
             (_, error) => {
-                Err(Error::indeterminate(format!("an earlier attempt got no response; {error}")))
+                Err(error
+                    .restated(ErrorKind::Indeterminate, "an earlier attempt got no response; "))
             }
         }
     }
 
-    /// Refines an error of a write that certainly stored nothing: reports the deadline if that was the cause, and adds
-    /// the size to a quota error.
+    /// Refines an error of a write that certainly stored nothing: reports the deadline if that was the cause.
     fn refine_error(&self, error: Error) -> Error {
         match error {
             Error::Unavailable(_) if self.commit.handle.metadata.is_past_deadline() => {
                 Error::DeadlineReached { stage: "the commit" }
             }
-            error => error.with_write_size(Some(self.commit.size)),
+            error => error,
         }
     }
 }

@@ -44,9 +44,9 @@ async fn every_call_names_a_missing_container() {
     ];
     for (number, error) in errors.into_iter().enumerate() {
         let Some(Error::NoSuchContainer(error)) = error else { panic!("{number}: {error:?}") };
-        let expected = "there is no container stnoes in account acme: check both names, or create \
+        let expected = "there is no bucket stnoes in account acme: check both names, or create \
                         the bucket with `cairn bucket create stnoes -a acme` (trace t)";
-        assert_eq!(error.message, expected, "call {number}");
+        assert_eq!(error.to_string(), expected, "call {number}");
     }
     cluster.stop().await;
 }

@@ -16,7 +16,7 @@ use audit::{Event, Outcome};
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD as BASE64};
 use client::ErrorKind;
 use gateway::{SingleSignOnConfig, objects::shared::oidc::OidcProvider};
-use iam::sts::assume::{HIDDEN_CAUSE, MAX_NAME_BYTES, SessionRequest, is_name_character};
+use iam::sts::assume::{MAX_NAME_BYTES, SessionRequest, is_name_character};
 use model::{Action, Sealed, Session};
 use s3::{
     Code,
@@ -171,7 +171,9 @@ async fn sessions(
             Err(error)
                 if matches!(error.0.code, Code::AccessDenied | Code::InvalidIdentityToken) =>
             {
-                if error.0.code == Code::AccessDenied && error.0.message != HIDDEN_CAUSE {
+                if error.0.code == Code::AccessDenied
+                    && error.0.cause != Some(s3::ErrorCause::HiddenDenial)
+                {
                     causes += &format!("{} ", error.0.message);
                 }
                 denials.push((role, wanted.denial.take().unwrap_or(error.0.message.into())));

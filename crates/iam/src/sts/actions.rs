@@ -2,7 +2,7 @@
 
 use crate::{
     call::QueryCall,
-    sts::assume::{self, DEFAULT_SECONDS, HIDDEN_CAUSE, MAX_NAME_BYTES, SessionRequest},
+    sts::assume::{self, DEFAULT_SECONDS, MAX_NAME_BYTES, SessionRequest},
 };
 use gateway::{
     Gateway,
@@ -81,9 +81,9 @@ async fn assume_role(call: &mut QueryCall<'_>, request: &mut SessionRequest) -> 
 
 /// All denials with a hidden cause get the advice, so the message does not reveal whether the role exists.
 fn with_placeholder_advice(S3Error(mut error): S3Error) -> S3Error {
-    if error.message == HIDDEN_CAUSE {
+    if error.cause == Some(s3::ErrorCause::HiddenDenial) {
         let advice = format!("For a key with your own rights, use the RoleArn {PLACEHOLDER_ARN}");
-        error.message = format!("{HIDDEN_CAUSE} {advice}").into();
+        error.message = format!("{} {advice}", error.message).into();
     }
     S3Error(error)
 }

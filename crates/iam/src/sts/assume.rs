@@ -23,7 +23,7 @@ pub const DEFAULT_SECONDS: u32 = 3600;
 pub const MAX_NAME_BYTES: usize = 64;
 
 /// The message of a denial whose cause the caller must not learn.
-pub const HIDDEN_CAUSE: &str =
+const HIDDEN_CAUSE: &str =
     "The role does not exist, or the caller may not assume it. The audit log has the reason.";
 
 /// Whether a session name may have this character.
@@ -170,7 +170,7 @@ impl SessionRequest {
 
     pub(super) fn deny(&mut self, reason: &str) -> S3Error {
         self.denial = Some(reason.to_owned());
-        Code::AccessDenied.because(HIDDEN_CAUSE).into()
+        Code::AccessDenied.because(HIDDEN_CAUSE).with_cause(s3::ErrorCause::HiddenDenial).into()
     }
 }
 

@@ -6,7 +6,7 @@ use super::{
     pattern::{self, Renames, S3_ARN},
     version_actions::add_version_actions,
 };
-use model::{Action, error_condition::STATEMENT_NEVER_APPLIES};
+use model::Action;
 use s3::access::{MINIO_POLICY_ID, MINIO_RULES_ID, Policy, known_action};
 use serde_json::{Map, Value, json};
 
@@ -200,7 +200,7 @@ pub fn checked(
 ) -> Result<Option<String>, String> {
     let has_no_effect = |policy: Value| {
         check(&policy.to_string())
-            .is_err_and(|error| error.message.contains(STATEMENT_NEVER_APPLIES))
+            .is_err_and(|error| error.cause == Some(s3::ErrorCause::InapplicableAction))
     };
     if has_no_effect(json!(policy)) {
         let frame = json!(policy);

@@ -27,7 +27,7 @@ use crate::{
     },
 };
 use kvstore::Store;
-use model::{Error, ErrorKind, PartitionId, Recovery, Subject, error_condition::overloaded, level};
+use model::{Error, ErrorKind, PartitionId, Recovery, Subject, level, rejection::overloaded};
 use openraft::{RaftMetrics, ServerState, async_runtime::WatchReceiver};
 use proto::v1::CommittedEntry;
 use state::LogTime;
@@ -360,10 +360,7 @@ impl Partition {
         } else {
             "a quorum of its replicas did not respond in time"
         };
-        let mut message = format!("partition {}: {cause}", self.id());
-        if kind == ErrorKind::Indeterminate {
-            message += "; the change may or may not have been applied";
-        }
+        let message = format!("partition {}: {cause}", self.id());
         if is_overloaded {
             return overloaded(kind, &message).into();
         }
@@ -508,7 +505,7 @@ fn stopping_error() -> RequestError {
 }
 
 pub fn unknown_outcome(why: &str) -> RequestError {
-    Error::indeterminate(format!("{why}; the change may or may not have been applied")).into()
+    Error::indeterminate(why).into()
 }
 
 fn settled_peer_set_of(metrics: &RaftMetrics<TypeConfig>) -> Option<PeerSet> {

@@ -16,7 +16,7 @@ use crate::peers::{
     admission_state::AdmissionState, connections::PeerConnections, window::MIN_WINDOW_BYTES,
 };
 use futures::future::maybe_done;
-use model::{Error, ErrorKind, error_condition::overloaded};
+use model::{Error, ErrorKind, rejection::overloaded};
 use openraft::{
     async_runtime::WatchReceiver,
     errors::{ClientWriteError, ForwardReason},

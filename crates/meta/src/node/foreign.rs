@@ -21,7 +21,7 @@ use crate::{
 use boxed::boxed;
 use futures::future::{join, join_all};
 use kvstore::{Excerpt, Read};
-use model::{Error, PartitionId, SetId, Slot, Usage, error_condition::set_stays_down};
+use model::{Error, ErrorKind, PartitionId, SetId, Slot, Usage, rejection::set_stays_down};
 use parking_lot::Mutex;
 use proto::v1;
 use state::LogTime;
@@ -147,7 +147,7 @@ impl Node {
                 // No command was proposed, so the error must not be *indeterminate*.
                 self.catch_up(partition)
                     .await
-                    .map_err(|error| Error::unavailable(error.message))?;
+                    .map_err(|error| error.restated(ErrorKind::Unavailable))?;
             }
             let view = PartitionView::of_replica(partition, self.now());
             // With sets, a replica can lose its state to a snapshot or a move. Another holder then serves the read.

@@ -86,6 +86,21 @@ pub(crate) struct PackerSlot {
     pub(crate) failures: Mutex<BTreeMap<PartitionId, Vec<(PolicyName, String)>>>,
     /// The data that cannot be re-encoded, with the reasons.
     pub(crate) stuck: Mutex<BTreeMap<PartitionId, BTreeMap<reencoding::ReencodeItem, String>>>,
+    /// The numbers of the inline objects that did not match their hashes.
+    pub(crate) corrupt: Mutex<BTreeSet<(PartitionId, u64)>>,
+}
+
+impl Node {
+    /// The number of corrupt inline objects that the packer has found, and that nobody has deleted yet.
+    pub(crate) fn corrupt_small_objects(&self) -> u64 {
+        let mut corrupt = self.packs.corrupt.lock();
+        corrupt.retain(|(id, number)| {
+            self.partition(*id).is_ok_and(|partition| {
+                !matches!(state::read::inline_object(&*partition.local_view(), *number), Ok(None))
+            })
+        });
+        corrupt.len() as u64
+    }
 }
 
 /// Keeps a packer attached to a node until it is dropped.
@@ -186,12 +201,12 @@ impl Node {
         };
         let outcome = with_timeout("writing chunks", self.packer()?.unpack(handle, content)).await;
         outcome.map_err(|error| {
-            let message = format!("cannot unpack object {object} for this call: {error}");
+            let error = error.prefixed(&format!("cannot unpack object {object} for this call: "));
             match error.kind {
                 // Only the unpacking has an unknown outcome. The caller's own request has not begun, so it can be
                 // retried.
-                ErrorKind::Indeterminate => Error::unavailable(message),
-                _ => Error { message, ..error },
+                ErrorKind::Indeterminate => error.restated(ErrorKind::Unavailable),
+                _ => error,
             }
         })
     }

@@ -103,7 +103,10 @@ impl Services {
     /// partition, but is served by the leader of another partition.
     async fn catch_up(&self, partition: &Partition) -> Result<(), RequestError> {
         // No command was proposed, so the error must not be *indeterminate*.
-        self.node.catch_up(partition).await.map_err(|error| Error::unavailable(error.message))?;
+        self.node
+            .catch_up(partition)
+            .await
+            .map_err(|error| error.restated(ErrorKind::Unavailable))?;
         Ok(())
     }
 

@@ -6,7 +6,7 @@
 use super::admission::{ANNOUNCE_INTERVAL, RETRY_DELAY};
 use crate::{Error, consensus::partition::Partition, node::Node, peers::clock_skew::MAX_JOIN_SKEW};
 use diagnosis::outage::RestoreAdvice;
-use model::{ErrorCondition, ErrorKind, Holder, PartitionId, Subject, level};
+use model::{ErrorCause, ErrorKind, Holder, PartitionId, Subject, level};
 use proto::v1;
 use tokio::time::{Instant, sleep};
 
@@ -107,8 +107,8 @@ impl Node {
                 ErrorKind::Invalid | ErrorKind::Unauthenticated | ErrorKind::Denied
             );
             // An address from the last response may have gone to another cluster.
-            let has_other_secret = error.condition() == Some(ErrorCondition::OtherPublicKey)
-                && self.config.join.contains(&address);
+            let has_other_secret =
+                error.is(ErrorCause::OtherPublicKey) && self.config.join.contains(&address);
             if is_final || has_other_secret {
                 return Err(rejected(format!("{address} reports: {error}")));
             }
@@ -162,8 +162,7 @@ impl Node {
 fn explain_join_failure(status: &tonic::Status, sent_at: Instant) -> model::Error {
     let mut error = proto::from_status(status);
     // The leader cannot distinguish the request's delay from a clock that is behind.
-    if error.condition() == Some(ErrorCondition::JoinClockSkew) && sent_at.elapsed() > MAX_JOIN_SKEW
-    {
+    if error.is(ErrorCause::JoinClockSkew) && sent_at.elapsed() > MAX_JOIN_SKEW {
         error.message = format!(
             "the request took {:.1} s, too long to compare the clocks; trying again",
             sent_at.elapsed().as_secs_f64()

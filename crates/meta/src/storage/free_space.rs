@@ -14,7 +14,7 @@ pub use ballast::Ballast;
 
 use crate::Config;
 use diagnosis::DiskStatus;
-use model::{Error, ErrorCondition, ErrorKind, NodeId, Subject, error_condition::NOT_EVEN_DELETES};
+use model::{Error, ErrorCause, ErrorKind, NodeId, Subject};
 use parking_lot::Mutex;
 use std::{
     fmt,
@@ -328,10 +328,9 @@ impl SpaceMonitor {
     }
 
     fn full_error(&self, why: SpaceShortage) -> Error {
-        let how = format!(
-            "full: {NOT_EVEN_DELETES}, until other files are removed from the file system of"
-        );
-        self.exhausted_error(&how, why).with_condition(ErrorCondition::DeletesRefused)
+        let how = "full: the node accepts no changes, not even deletes, until other files are \
+                   removed from the file system of";
+        self.exhausted_error(how, why).with_cause(ErrorCause::DeletesRefused)
     }
 
     /// `how` says how full the disk is, and ends so that the directory's path can follow.

@@ -6,7 +6,7 @@
 //! With a runtime of one thread, as in the simulation, everything stays on that thread.
 
 use boxed::boxed;
-use model::{AccountName, Error, ErrorKind, error_condition::overloaded};
+use model::{AccountName, Error, ErrorKind, rejection::overloaded};
 use parking_lot::Mutex;
 use proto::ResourceNames;
 use std::{

@@ -6,7 +6,7 @@ use super::harness::{
 };
 use crate::{Node, consensus::partition::RequestError};
 use futures::FutureExt;
-use model::{ErrorCondition, ErrorKind, Properties};
+use model::{ErrorCause, ErrorKind, Properties};
 use state::{Command, CommandResponse};
 use std::time::Duration;
 use tokio::task::JoinHandle;
@@ -136,7 +136,7 @@ async fn equally_busy_disks_keep_their_leader_and_report_an_overload() {
     let guards = Vec::from_iter(cluster.gates.iter().map(|gate| gate.shut()));
     match result_of(propose(&leading, "queued")).await {
         Err(RequestError::Failed(error)) => {
-            assert_eq!(error.condition(), Some(ErrorCondition::Overloaded), "{error}");
+            assert_eq!(error.cause(), Some(&ErrorCause::Overloaded), "{error}");
         }
         other => panic!("{other:?}"),
     }

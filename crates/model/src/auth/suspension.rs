@@ -1,6 +1,6 @@
 //! Suspensions, with which an operator locks out a user or a whole account.
 
-use crate::{Error, error_condition};
+use crate::{Error, rejection};
 use serde::{Deserialize, Serialize};
 
 /// Why a user or IAM role is locked out.
@@ -26,8 +26,8 @@ impl Suspension {
     /// The error for a login with the right key.
     pub fn login_error(self) -> Error {
         match self {
-            Self::User => error_condition::user_suspended(),
-            Self::Account => error_condition::account_suspended(),
+            Self::User => rejection::suspended("the user"),
+            Self::Account => rejection::suspended("the user's account"),
         }
     }
 }

@@ -6,6 +6,9 @@ use crate::{
 };
 use serde::{Deserialize, Serialize};
 
+/// The failure that a chunk server reports for its volumes in the last heartbeat of a clean shutdown.
+pub const SERVER_STOPPED: &str = "its server was stopped";
+
 /// Whether a volume responds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]

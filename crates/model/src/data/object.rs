@@ -2,9 +2,8 @@
 
 use crate::{
     AccountName, Assembly, Checksum, ContainerId, ContainerLock, ContainerName, ContentId,
-    Description, Documents, Encryption, Error, ErrorCondition, Extent, Grant, Hash, JobId, Lock,
-    Method, Notes, ObjectName, PolicyName, Properties, Rules, Tags, Version, VersionId,
-    error_condition,
+    Description, Documents, Encryption, Error, ErrorCause, Extent, Grant, Hash, JobId, Lock,
+    Method, Notes, ObjectName, PolicyName, Properties, Rules, Tags, Version, VersionId, rejection,
 };
 use serde::{Deserialize, Serialize};
 
@@ -83,16 +82,14 @@ impl Frozen {
 
     /// Whether `error` is a rejection because a container is frozen, either permanently or during a snapshot.
     pub fn refused(error: &Error) -> bool {
-        error.condition() == Some(ErrorCondition::Frozen)
+        error.is(ErrorCause::Frozen)
     }
 
     /// The error for a write at Raft log time `now`, if the container is frozen then.
     pub fn refusal(self, container: &ContainerName, now: u64) -> Option<Error> {
         match self {
-            Self::Lease { .. } if self.at(now) => {
-                Some(error_condition::frozen_for_snapshot(container))
-            }
-            Self::Forever => Some(error_condition::frozen_until_thawed(container)),
+            Self::Lease { .. } if self.at(now) => Some(rejection::frozen_for_snapshot(container)),
+            Self::Forever => Some(rejection::frozen_until_thawed(container)),
             Self::Lease { .. } | Self::No => None,
         }
     }
@@ -179,7 +176,7 @@ pub struct Container {
     /// The object lock configuration, if object lock is enabled.
     #[serde(default)]
     pub lock: Option<ContainerLock>,
-    /// Its quota in bytes.
+    /// The quota in bytes that was set as such. [`Self::byte_limit`] also knows the property `quota-bytes`.
     pub quota: Option<u64>,
     /// The number of versions in the container, excluding delete markers.
     pub objects: u64,

@@ -18,6 +18,7 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
+    time::Duration,
 };
 
 /// The error of each kind of call.
@@ -111,6 +112,23 @@ async fn a_misspelt_bucket_is_named_and_not_created() {
             assert!(error.source().unwrap().is::<cairn_client::Error>());
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_change_without_a_response_may_have_been_made() {
+    let server = Server::start();
+    let path = Path::from("a");
+    server.bucket("tables").await.put(&path, "small".into()).await.unwrap();
+    let builder = Client::builder().credentials(&server.credentials());
+    let client = builder.deadline(Duration::from_secs(5)).build().unwrap();
+    let store = CairnStore::new(&client, ACCOUNT, "tables").unwrap();
+    store.head(&path).await.unwrap();
+    server.suspend();
+
+    let (change, read) = tokio::join!(store.delete(&path), store.head(&path));
+    let (change, read) = (change.unwrap_err().to_string(), read.unwrap_err().to_string());
+    assert_eq!(change.matches("the change may have been made").count(), 1, "{change}");
+    assert!(!read.contains("may have been made"), "{read}");
 }
 
 /// Once it is closed, it keeps the connection to the metadata node and refuses new ones.

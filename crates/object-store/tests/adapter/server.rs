@@ -83,6 +83,12 @@ impl Server {
         Self { process, directory, s3_url }
     }
 
+    /// Suspends the process, whose connections stay open.
+    pub fn suspend(&self) {
+        let command = format!("kill -STOP {}", self.process.0.id());
+        assert!(Command::new("sh").args(["-c", &command]).status().unwrap().success());
+    }
+
     pub fn volume(&self, number: u8) -> PathBuf {
         self.directory.path().join(format!("volume-{number}"))
     }

@@ -8,7 +8,7 @@ use super::{
 use boxed::boxed;
 use client::{Client, Error, Source, fetch_as_of, fetch_shown};
 use model::{
-    AccessKeyId, Condition, Container, Description, ErrorCondition, Notes, Object, ObjectEntry,
+    AccessKeyId, Condition, Container, Description, ErrorCause, Notes, Object, ObjectEntry,
     ObjectName, Precondition, Protection, Subject, Version, Which, redirects_of,
 };
 
@@ -368,7 +368,7 @@ impl ObjectRewind<'_> {
             link = link.description(description);
         }
         match link.condition(condition.clone()).await {
-            Err(error) if error.condition() == Some(ErrorCondition::NeedsEncryption) => {
+            Err(error) if error.is(ErrorCause::NeedsEncryption) => {
                 self.encrypt(earlier, condition).await
             }
             Err(Error::Denied(mut error)) if earlier.grants.is_some() || entry.owner.is_some() => {

@@ -319,7 +319,11 @@ impl Server {
 fn explain(server: &str, error: &io::Error) -> ApiError {
     match error.get_ref().and_then(|cause| cause.downcast_ref()) {
         Some(rustls::Error::InvalidCertificate(why)) => {
-            ApiError::invalid(rejection::explain(server, why))
+            let kind = match rejection::ChainProblem::of(why) {
+                Some(_) => super::ApiErrorKind::Untrusted,
+                None => super::ApiErrorKind::Invalid,
+            };
+            ApiError::new(kind, rejection::explain(server, why))
         }
         Some(rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType)) => {
             ApiError::invalid(format!(

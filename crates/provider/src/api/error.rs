@@ -32,6 +32,8 @@ pub struct ApiError {
 pub enum ApiErrorKind {
     /// The settings, the request or the server's certificate are not valid. Nothing was sent.
     Invalid,
+    /// The server's certificate is not trusted, which a file of certificates can change. Nothing was sent.
+    Untrusted,
     /// Connecting failed. Nothing was sent.
     Unreachable,
     /// The connection broke or stalled. The request may have taken effect, or may still do so.
@@ -146,9 +148,7 @@ impl std::error::Error for ApiError {}
 
 impl From<s3::Error> for ApiError {
     fn from(error: s3::Error) -> Self {
-        // The parser's messages begin with words about a request.
-        let why = error.message.split_once(": ").map_or(&*error.message, |(_, why)| why);
-        Self::malformed(why.trim_end_matches('.'))
+        Self::malformed(error.reason().trim_end_matches('.'))
     }
 }
 

@@ -1,6 +1,5 @@
 //! Why a server's certificate is rejected, and what to do.
 
-use model::error_condition::UNTRUSTED_CERTIFICATE;
 use tokio_rustls::rustls::{CertificateError, pki_types::UnixTime};
 
 /// A reason for which a certificate does not lead to a trusted authority. The certificate itself can still be trusted.
@@ -51,12 +50,11 @@ fn has_cause(error: &CertificateError, name: &str) -> bool {
     matches!(error, CertificateError::Other(cause) if cause.to_string().contains(name))
 }
 
-/// The message begins with [`UNTRUSTED_CERTIFICATE`] only if a file of certificates would help.
 pub(super) fn explain(server: &str, error: &CertificateError) -> String {
     if let Some(problem) = ChainProblem::of(error) {
         let advice = problem.advice();
         return format!(
-            "{UNTRUSTED_CERTIFICATE} {server} is not trusted: {advice}, if need be in SSL_CERT_FILE"
+            "the certificate of {server} is not trusted: {advice}, if need be in SSL_CERT_FILE"
         );
     }
     let problem = match error {

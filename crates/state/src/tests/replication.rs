@@ -135,7 +135,8 @@ impl TestPartition {
 
     fn refusal(&mut self, command: impl Into<Command>) -> ReplicaRefusal {
         let error = self.expect_error(command);
-        ReplicaRefusal::of(&error).unwrap_or_else(|| panic!("{error}"))
+        let Some(model::ErrorCause::Replica(refusal)) = error.cause else { panic!("{error}") };
+        refusal
     }
 
     pub(super) fn replication(&self) -> ReplicationStatus {

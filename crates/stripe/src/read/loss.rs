@@ -15,6 +15,9 @@ pub enum ChunkLoss {
     /// The request got no response.
     #[error("unreachable: {1}")]
     NoResponse(ConnectionFault, String),
+    /// The transfer memory of the server is used up.
+    #[error("its server has too many concurrent transfers")]
+    TooManyTransfers,
     /// The server cannot serve the chunk now, for another reason.
     #[error("unreachable: {0}")]
     Unreachable(String),

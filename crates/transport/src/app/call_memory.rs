@@ -10,7 +10,7 @@ use futures::{StreamExt, stream};
 use http::request::Parts;
 use http_body_util::{BodyExt, BodyStream, StreamBody};
 use hyper::body::Frame;
-use model::{Error, ErrorKind, cost, error_condition::overloaded};
+use model::{Error, ErrorKind, cost, rejection::overloaded};
 use proto::{ResourceNames, Rpc, v1};
 use std::{any::Any, net::IpAddr, time::Duration};
 

@@ -1,18 +1,34 @@
 //! The failures of TLS in plain words. Most messages of rustls are the names of its types.
 
+use model::ErrorCause;
 use std::{error::Error, io};
-use tokio_rustls::rustls::{self, AlertDescription, InvalidMessage};
+use tokio_rustls::rustls::{self, AlertDescription, CertificateError, InvalidMessage};
 
 const NOTHING_IN_COMMON: &str = "the two sides have no TLS version, cipher or kind of key in common; \
      Cairn needs TLS 1.2 or 1.3, and a key with RSA, P-256, P-384 or Ed25519";
 
 /// The message of an error of a connection, which may use TLS.
 pub fn connection_problem(error: &(dyn Error + 'static)) -> String {
-    let cause = error.downcast_ref::<io::Error>().and_then(io::Error::get_ref);
-    match cause.and_then(|cause| cause.downcast_ref()) {
+    match error.downcast_ref().and_then(tls_error) {
         Some(tls) => tls_problem(tls),
         None => error.to_string(),
     }
+}
+
+/// The error of a failed handshake with a daemon. It wraps a [`model::Error`] if the daemon's key is not trusted.
+pub(super) fn handshake_failure(error: io::Error) -> io::Error {
+    if tls_error(&error) != Some(&CertificateError::ApplicationVerificationFailure.into()) {
+        return io::Error::new(error.kind(), format!("TLS failed: {}", connection_problem(&error)));
+    }
+    let other_key = model::Error::unavailable(
+        "TLS failed: the daemon presented another public key than expected: its cluster secret \
+         differs from the one that this secret file or these credentials belong to",
+    );
+    io::Error::new(error.kind(), other_key.with_cause(ErrorCause::OtherPublicKey))
+}
+
+fn tls_error(error: &io::Error) -> Option<&rustls::Error> {
+    error.get_ref()?.downcast_ref()
 }
 
 fn tls_problem(error: &rustls::Error) -> String {

@@ -3,9 +3,7 @@
 use super::StartRun;
 use crate::apply::{Declarations, observed::if_found};
 use anyhow::Result;
-use model::{
-    AccountName, Claim, ContainerId, SYSTEM_ACCOUNT, Slot, error_condition::set_stays_down,
-};
+use model::{AccountName, Claim, ContainerId, SYSTEM_ACCOUNT, Slot, rejection::set_stays_down};
 use operator::ClientExt;
 use s3::access::{Policy, Principal};
 

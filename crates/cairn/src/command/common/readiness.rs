@@ -4,11 +4,11 @@ use super::session;
 use crate::{
     arguments::ConnectionArgs,
     daemon::PATHS_LINE,
-    failure::{RefusalError, chain, is_rejected_login, kind_of},
+    failure::{OutageError, RefusalError, chain, has_cause, is_rejected_login, kind_of},
 };
 use diagnosis::outage::{self, Readiness, ReportedPaths, ServerPaths};
 use futures::future::join_all;
-use model::{ErrorKind, Subject};
+use model::{ErrorCause, ErrorKind, Subject};
 use std::{io, time::Duration};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -54,13 +54,12 @@ pub async fn explain_outage(error: anyhow::Error, access: &ConnectionArgs) -> an
     if error.chain().find_map(kind_of) != Some(ErrorKind::Unavailable) {
         return error;
     }
-    let has_no_map = chain(&error).contains("no metadata node responded");
+    // These commands are the ones that an `OutageError` refers to.
+    let error = error.downcast().map_or_else(|other| other, |OutageError(cause)| cause.into());
+    let has_no_map = error.chain().any(|cause| has_cause(cause, ErrorCause::NoNodeResponded));
     let (nodes, reported) = probe_all(access).await;
     match outage::of_cluster(&nodes, has_no_map, &reported) {
         Some(text) => RefusalError { kind: Some(ErrorKind::Unavailable), text }.into(),
-        None if chain(&error).contains(session::SEE_STATUS) => {
-            model::Error::unavailable(chain(&error).replace(session::SEE_STATUS, "")).into()
-        }
         None => error,
     }
 }

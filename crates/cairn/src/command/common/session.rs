@@ -21,9 +21,6 @@ use transport::Secret;
 
 const CREDENTIALS_VARIABLE: &str = "CAIRN_CREDENTIALS";
 
-/// Ends the error of a command that gets no cluster map.
-pub const SEE_STATUS: &str = "; `cairn cluster status` says why, and what to do";
-
 /// How long a command waits for a response before it prints a note.
 const SLOW_RESPONSE_NOTICE: Duration = Duration::from_secs(1);
 
@@ -200,7 +197,7 @@ async fn wait_for_map(
     };
     let cluster = client.cluster();
     tokio::select! {
-        map = cluster.cached_map() => map.map(drop).map_err(|error| refer_to_status(error).into()),
+        map = cluster.cached_map() => map.map(drop).map_err(refer_to_status),
         () = print_slow_notice => Ok(()),
         () = all_refused => Err(anyhow::Error::new(model::Error::unavailable(format!(
             "nothing listens at {}: start the store, or wait for it with --timeout TIME",
@@ -219,14 +216,14 @@ fn any_of(addresses: &[String]) -> String {
     }
 }
 
-fn refer_to_status(mut error: client::Error) -> client::Error {
-    let has_known_cause = error.condition().is_some();
-    if let client::Error::Unavailable(cause) = &mut error
-        && !has_known_cause
-    {
-        cause.message += SEE_STATUS;
+fn refer_to_status(error: client::Error) -> anyhow::Error {
+    let is_unexplained = matches!(error.cause(), None | Some(model::ErrorCause::NoNodeResponded));
+    match error {
+        client::Error::Unavailable(_) if is_unexplained => {
+            crate::failure::OutageError(error).into()
+        }
+        _ => error.into(),
     }
-    error
 }
 
 /// Returns once every address has refused connections for a while.

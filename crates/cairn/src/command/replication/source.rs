@@ -11,7 +11,7 @@ use crate::{
     output::{printable, words::format_count},
 };
 use anyhow::{Result, ensure};
-use model::{ErrorKind, PauseReason, ReplicationMode, ReplicationStatus};
+use model::{Action, ErrorCause, ErrorKind, PauseReason, ReplicationMode, ReplicationStatus};
 use operator::ClientExt;
 use sites::orders::{activity, is_stuck};
 use std::time::Duration;
@@ -52,7 +52,7 @@ pub async fn start(bucket: &Bucket, args: &StartArgs) -> Result<()> {
 /// Not even an operator may export what a policy denies.
 fn advise_on_denial(mut error: client::Error) -> client::Error {
     if let client::Error::Denied(denial) = &mut error
-        && denial.message.contains("s3:GetObject")
+        && denial.is(ErrorCause::ActionDenied(Action::GetObject.to_string()))
     {
         denial.message += "; a rule reads every object, so exempt this user from the Deny in the \
                            bucket's policy, or start the rule before you add the Deny";

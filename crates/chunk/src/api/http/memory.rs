@@ -2,7 +2,6 @@
 
 use super::ChunkHttpError;
 use http::{Method, request::Parts};
-use model::{Error, error_condition::TOO_MANY_TRANSFERS};
 use transport::{AccountTag, Budget, Caller, PeerAddress, Permit, Tenant};
 
 /// The memory of a read or write in flight: two buffers of its own, and two of its connection.
@@ -28,7 +27,7 @@ pub(super) fn reserve(budget: &Budget, parts: &Parts) -> Result<Option<Permit>, 
     };
     let permit = budget.try_acquire(tenant, REQUEST_BYTES).ok_or_else(|| {
         metrics::counter!("cairn_transfers_refused_total").increment(1);
-        Error::unavailable(TOO_MANY_TRANSFERS)
+        model::rejection::too_many_transfers()
     })?;
     Ok(Some(permit))
 }

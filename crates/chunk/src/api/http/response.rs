@@ -71,7 +71,8 @@ impl ChunkHttpError {
     /// The response, without a body for HEAD.
     pub(super) fn into_response(self, is_head: bool) -> Response<Body> {
         let Error { kind, message, .. } = &self.error;
-        let json = serde_json::json!({ "kind": kind.as_str(), "message": message });
+        let cause = self.error.encode_cause();
+        let json = serde_json::json!({ "kind": kind.as_str(), "message": message, "cause": cause });
         let body = if is_head { String::new() } else { json.to_string() };
         let mut response = Response::new(full_body(body));
         *response.status_mut() = self.status.unwrap_or(status(*kind));

@@ -7,7 +7,7 @@ use crate::{
 };
 use async_trait::async_trait;
 use futures::{StreamExt, future::join, stream::FuturesUnordered};
-use model::{ChunkName, ClusterId, ClusterMap, Error, ErrorCondition, ErrorKind, VolumeId};
+use model::{ChunkName, ClusterId, ClusterMap, Error, ErrorCause, ErrorKind, VolumeId};
 use parking_lot::Mutex;
 use proto::v1::{self, directory_client::DirectoryClient};
 use std::{
@@ -254,7 +254,7 @@ impl DirectoryConnection {
                 Err(status) => status,
             };
             let mut error = proto::from_status(&status);
-            if error.condition() == Some(ErrorCondition::OtherPublicKey) {
+            if error.is(ErrorCause::OtherPublicKey) {
                 error.kind = ErrorKind::Unauthenticated;
             }
             match proto::leader_of(&status)

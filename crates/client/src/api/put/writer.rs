@@ -116,9 +116,7 @@ impl ObjectWriter {
         let may_have_committed = self.pipe.take().is_none();
         let outcome = joined.unwrap_or_else(|error| {
             Err(if may_have_committed {
-                Error::indeterminate(format!(
-                    "the upload stopped during its commit; check whether the object exists: {error}"
-                ))
+                Error::indeterminate(format!("the upload stopped during its commit: {error}"))
             } else {
                 Error::internal(format!("the upload stopped, and nothing was stored: {error}"))
             })
@@ -126,7 +124,11 @@ impl ObjectWriter {
         self.state = match &outcome {
             Ok(stored) => UploadState::Stored(stored.clone()),
             Err(error) => {
-                let message = format!("the upload has already failed: {error}");
+                let reason = match error {
+                    Error::Indeterminate(unknown) => unknown.to_string(),
+                    other => other.to_string(),
+                };
+                let message = format!("the upload has already failed: {reason}");
                 UploadState::Failed(model::Error::new(error.kind(), Subject::Request, message))
             }
         };

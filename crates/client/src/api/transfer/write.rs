@@ -8,7 +8,7 @@ use crate::{
     rpc::container_handle::ContainerHandle,
     write::commit::CommitOptions,
 };
-use model::{Description, ErrorCondition, ErrorKind, Notes, Object, Subject, Which, redirects_of};
+use model::{Description, ErrorCause, ErrorKind, Notes, Object, Subject, Which, redirects_of};
 
 /// Why the data is stored again.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -32,9 +32,7 @@ impl Transfer {
         let reason = match self.key {
             Some(_) => Rewrite::ToEncrypt,
             None => match self.link(&self.source, source, options.clone()).await {
-                Err(error) if error.condition() == Some(ErrorCondition::NeedsEncryption) => {
-                    Rewrite::ToEncrypt
-                }
+                Err(error) if error.is(ErrorCause::NeedsEncryption) => Rewrite::ToEncrypt,
                 Err(Error::BelowQuorum { .. }) => Rewrite::ToRepair,
                 outcome => return outcome,
             },

@@ -7,9 +7,7 @@ use super::{
 };
 use crate::Error;
 use futures::future::BoxFuture;
-use model::{
-    ErrorCondition, ErrorKind, PartitionId, TraceId, error_condition::leader_unresponsive,
-};
+use model::{ErrorCause, ErrorKind, PartitionId, TraceId, rejection::leader_unresponsive};
 use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
 use transport::activity::RequestProgress;
@@ -78,8 +76,8 @@ impl MetadataRpc {
     /// Ends the retries of a waiting client's call while volumes or another replica set stay down.
     pub(super) fn final_if_pointless(&self, failure: AttemptError) -> AttemptError {
         let stays_down = matches!(
-            failure.error.condition(),
-            Some(ErrorCondition::VolumesStayDown | ErrorCondition::SetStaysDown)
+            failure.error.cause(),
+            Some(ErrorCause::VolumesStayDown | ErrorCause::SetStaysDown)
         );
         let is_pointless = self.fails_fast && stays_down;
         AttemptError { retryable: failure.retryable && !is_pointless, ..failure }

@@ -56,12 +56,12 @@ impl CallFailure {
     /// Returns a non-retryable error as is. If the retries ran out instead, returns `Unavailable` with `context` and the last
     /// error.
     pub fn or_unavailable(self, context: &str) -> Error {
-        match self.last_error.retryable {
-            true => {
-                Error::unavailable(format!("{context}; last attempt: {}", self.last_error.error))
-            }
-            false => self.last_error.error.into(),
+        let last = self.last_error.error;
+        if !self.last_error.retryable {
+            return last.into();
         }
+        let context = format!("{context}; last attempt: ");
+        last.restated(model::ErrorKind::Unavailable).prefixed(&context).into()
     }
 }
 

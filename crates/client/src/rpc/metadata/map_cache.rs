@@ -69,7 +69,16 @@ impl MetadataRpc {
         };
         match self.call_with_failover(deadline, |_| self.known_servers(), try_server).await {
             Ok((_, (response, sent_at))) => self.cache_map(response, sent_at),
-            Err(failure) => Err(failure.or_unavailable("no metadata node responded")),
+            Err(mut failure) => {
+                if failure.last_error.retryable {
+                    failure
+                        .last_error
+                        .error
+                        .cause
+                        .get_or_insert(model::ErrorCause::NoNodeResponded);
+                }
+                Err(failure.or_unavailable("no metadata node responded"))
+            }
         }
     }
 

@@ -1,7 +1,7 @@
 //! Classifies errors from metadata servers for the retry logic.
 
 use crate::Error;
-use model::{ErrorCondition, ErrorKind, Subject, error_condition};
+use model::{ErrorCause, ErrorKind, Subject, rejection};
 use std::time::Duration;
 use tonic::Status;
 
@@ -48,7 +48,7 @@ impl AttemptError {
 
     /// Whether a leader that works has had no time for the call.
     pub(super) fn is_overload(&self) -> bool {
-        self.error.condition() == Some(ErrorCondition::Overloaded)
+        self.error.is(ErrorCause::Overloaded)
     }
 
     /// Whether this is the partition's final verdict. Other errors imply nothing about earlier attempts.
@@ -69,11 +69,7 @@ impl AttemptError {
             // An earlier attempt may still reach the log after the feature level is upgraded.
             ErrorKind::Unavailable if needs_higher_level(&self.error) => true,
             // An earlier attempt may have passed this check.
-            ErrorKind::Unavailable
-                if self.error.condition() == Some(ErrorCondition::SetStaysDown) =>
-            {
-                true
-            }
+            ErrorKind::Unavailable if self.error.is(ErrorCause::SetStaysDown) => true,
             ErrorKind::Exhausted => self.error.subject == Subject::Node,
             // A server with a stale map does not have the newest policies.
             _ => self.error.subject == Subject::Policy,
@@ -82,10 +78,8 @@ impl AttemptError {
 
     /// The error of a call that was never sent.
     pub(super) fn not_sent(error: Error) -> Self {
-        let (kind, code) = (error.kind(), error.condition());
-        let error =
-            model::Error { code, ..model::Error::new(kind, Subject::Request, error.to_string()) };
-        let is_transient = matches!(kind, ErrorKind::Unavailable | ErrorKind::Indeterminate);
+        let error = model::Error { subject: Subject::Request, ..error.into_model() };
+        let is_transient = matches!(error.kind, ErrorKind::Unavailable | ErrorKind::Indeterminate);
         let retryable = is_transient && !needs_higher_level(&error);
         Self { error, retryable, may_be_applied: false, leader: None, is_response: false }
     }
@@ -95,8 +89,10 @@ impl AttemptError {
 pub(super) fn explain_timeout(error: Error, is_leader_overloaded: bool) -> Error {
     let is_overloaded = is_leader_overloaded || transport::load::lag() >= OVERLOAD_LAG;
     match error {
-        Error::Unavailable(cause) | Error::Indeterminate(cause) if is_overloaded => {
-            error_condition::overloaded(cause.kind, &cause.message).into()
+        Error::Unavailable(cause) | Error::Indeterminate(cause)
+            if is_overloaded && !cause.is(ErrorCause::Overloaded) =>
+        {
+            rejection::overloaded(cause.kind, &cause.message).into()
         }
         error => error,
     }
@@ -116,7 +112,7 @@ fn is_connect_error(status: &Status) -> bool {
 
 /// Whether the request needs a higher feature level than the partition has, or than the server's release supports.
 fn needs_higher_level(error: &model::Error) -> bool {
-    error.condition() == Some(ErrorCondition::NeedsLevel)
+    error.is(ErrorCause::NeedsLevel)
 }
 
 /// If the server's release predates the feature level `level`, replaces its error with advice to upgrade. Such a server
@@ -128,5 +124,5 @@ pub(crate) fn explain_older_release(status: Status, level: u32) -> Status {
     {
         return status;
     }
-    proto::to_status(&error_condition::node_needs_level(level))
+    proto::to_status(&rejection::node_needs_level(level))
 }

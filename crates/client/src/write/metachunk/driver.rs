@@ -16,10 +16,7 @@ use futures::{
     future::{AbortHandle, Abortable, Aborted, BoxFuture},
     stream::FuturesUnordered,
 };
-use model::{
-    ChunkName, VolumeId, WriteId,
-    error_condition::{TOO_MANY_TRANSFERS, disks_overloaded},
-};
+use model::{ChunkName, VolumeId, WriteId, rejection::disks_overloaded};
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::ControlFlow,
@@ -286,7 +283,7 @@ impl WritePlanDriver {
                 );
                 Some(WriteEvent::Failed(position))
             }
-            Err(error) if error.reason == TOO_MANY_TRANSFERS && self.may_wait_for_memory() => {
+            Err(error) if error.lacks_memory && self.may_wait_for_memory() => {
                 self.attempts[position] = None;
                 Some(WriteEvent::Postponed(position))
             }
@@ -298,7 +295,7 @@ impl WritePlanDriver {
     }
 
     fn record_failure(&mut self, position: usize, cause: ChunkPutError) {
-        let ChunkPutError { reason, full, fault } = cause;
+        let ChunkPutError { reason, full, lacks_memory, fault } = cause;
         let Some(Some((volume, ..))) = self.attempts.get(position) else { return };
         let address = self.volumes.get(volume).map_or("", |v| &v.address).to_owned();
         tracing::debug!(%volume, address, reason, metachunk = self.number, "cannot write a chunk");
@@ -309,7 +306,9 @@ impl WritePlanDriver {
             reason,
             full,
             unreachable: false,
+            lacks_memory,
             fault,
+            trace: None,
         });
     }
 
@@ -386,9 +385,9 @@ impl WritePlanDriver {
 
     /// Whether a position's server has refused the chunk because its transfer memory is used up.
     fn lacks_memory(&self, position: usize) -> bool {
-        self.failures.iter().any(|failure| {
-            Some(failure.volume) == self.volume_of(position) && failure.reason == TOO_MANY_TRANSFERS
-        })
+        self.failures
+            .iter()
+            .any(|failure| Some(failure.volume) == self.volume_of(position) && failure.lacks_memory)
     }
 
     fn volume_of(&self, position: usize) -> Option<VolumeId> {

@@ -132,7 +132,7 @@ impl Round {
         };
         *counter = counter.saturating_add(1);
         if let Err(error) = outcome {
-            progress.failures.push((object.to_string(), reason(&error)));
+            progress.failures.push((object.to_string(), sentence(&error.text)));
         }
     }
 
@@ -226,7 +226,7 @@ impl Round {
             skipped: count(self.progress.skipped),
             failed: count(self.progress.failed),
             unknown: count(self.progress.unknown),
-            interruption: self.interruption.as_ref().map(|error| prose(&reason(error))),
+            interruption: self.interruption.as_ref().map(|error| prose(&sentence(&error.text))),
             failures: shown_failures.iter().map(failure).collect(),
             clashes,
             next: (!is_finished).then(|| self.next_round(request, action, is_automatic)),
@@ -250,13 +250,5 @@ impl Round {
         fields.push(("progress", serde_json::json!(self.progress).to_string()));
         let action = self.selection.folder.link(action.page, &[("sure", "yes")]);
         NextRound { action, fields, is_automatic }
-    }
-}
-
-fn reason(error: &ConsoleError) -> String {
-    let text = sentence(&error.text);
-    match error.kind {
-        ErrorKind::Indeterminate => format!("{text} The result is unknown: check it."),
-        _ => text,
     }
 }

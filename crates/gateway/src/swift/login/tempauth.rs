@@ -15,7 +15,7 @@ use client::{
     admin::{Role, User},
 };
 use http::{HeaderMap, Method, Response, StatusCode, header};
-use model::{ErrorCondition, IdentityName};
+use model::{ErrorCause, IdentityName};
 use s3::access::{ParsedPrincipal, S3Caller};
 use std::sync::Arc;
 use transport::{Claims, full_body};
@@ -181,11 +181,11 @@ impl Gateway {
     }
 }
 
-/// The delay that the message of a throttled login names; 0 for other errors.
+/// The delay that a throttled login names; 0 for other errors.
 fn seconds_to_wait(error: &Error) -> u32 {
     let Error::Exhausted(cause) = error else { return 0 };
-    match cause.condition() {
-        Some(ErrorCondition::LoginThrottled { seconds }) => seconds,
+    match cause.cause() {
+        Some(ErrorCause::LoginThrottled { seconds }) => *seconds,
         _ => 1,
     }
 }

@@ -136,9 +136,8 @@ impl LeaderSearch {
         }
         // Once an attempt has had an unknown outcome, the result stays *indeterminate*: it may still take effect.
         if self.failure.kind != ErrorKind::Indeterminate {
-            let message =
-                format!("cannot reach the leader of partition {}: {}", self.id, error.message);
-            self.failure = Error::new(kind, Subject::Request, message);
+            let context = format!("cannot reach the leader of partition {}: ", self.id);
+            self.failure = error.restated(kind).prefixed(&context);
         }
         Ok(())
     }

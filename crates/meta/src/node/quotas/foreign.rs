@@ -11,7 +11,7 @@ use crate::node::{
     Node,
     foreign::{Freshness, PartitionRead},
 };
-use model::{AccountName, Error, Quota, error_condition::set_stays_down};
+use model::{AccountName, Error, Quota, rejection::set_stays_down};
 use parking_lot::Mutex;
 use state::read;
 use std::{collections::BTreeMap, time::Duration};

@@ -4,7 +4,7 @@
 //! An operation may take several calls. A call that only prepares a later one is marked as a *step*.
 
 use super::{authorize::UserCall, match_message};
-use model::{ContainerName, Error, ErrorCondition, ErrorKind, ObjectName, Protocol};
+use model::{ContainerName, Error, ErrorCause, ErrorKind, ObjectName, Protocol};
 use proto::{
     Effect, RawResponse,
     v1::{self, small_response::Outcome},
@@ -74,7 +74,7 @@ impl CountedCall {
 
     fn record_error(&mut self, error: &Error) {
         // The client library repeats such a call with encrypted data, and only the repetition counts.
-        if error.condition() == Some(ErrorCondition::NeedsEncryption) {
+        if error.is(ErrorCause::NeedsEncryption) {
             self.progress().set_counted(false);
         }
         self.progress().note_error(error);

@@ -13,7 +13,7 @@ use super::{
 use crate::service::sites::{describe_mirror, describe_remote};
 use audit::{AuditLog, Event, Kind, Outcome};
 use model::{
-    Action, Error, ErrorCondition, ErrorKind, IdentityName, Protocol, Right, UserName, Version,
+    Action, Error, ErrorCause, ErrorKind, IdentityName, Protocol, Right, UserName, Version,
     VersionId, Which, action::Service,
 };
 use proto::{
@@ -95,7 +95,7 @@ impl<'a> AuditedCall<'a> {
     }
 
     pub(super) fn record_error(&mut self, error: &Error) {
-        let needs_encryption = error.condition() == Some(ErrorCondition::NeedsEncryption);
+        let needs_encryption = error.is(ErrorCause::NeedsEncryption);
         // Nothing has happened, and the client tries again: at the leader, or with a key.
         if error.kind != ErrorKind::Unavailable && !needs_encryption {
             self.record_all(self.outcome_of(error), &error.message);

@@ -63,7 +63,8 @@ impl AuthorizedUser {
 /// that reaches all accounts.
 pub(super) fn denial(action: Action, reason: impl Display) -> Error {
     let message = format!("the user may not do this: {action}: {reason}");
-    Error::new(ErrorKind::Denied, Subject::Request, message)
+    let cause = model::ErrorCause::ActionDenied(action.to_string());
+    Error::new(ErrorKind::Denied, Subject::Request, message).with_cause(cause)
 }
 
 /// Rejects a `kms:` action on the key of another account, or if a policy of the caller denies the action.

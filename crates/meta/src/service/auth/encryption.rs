@@ -5,7 +5,7 @@ use http::{HeaderMap, HeaderValue};
 use kvstore::Read;
 use model::{
     AccountName, AccountNumber, Encryption, Error, ErrorKind, KeyHolder, KmsKey, KmsKeyRef,
-    Subject, error_condition,
+    Subject, rejection,
 };
 use s3::{
     object::encryption::{ALGORITHM, KMS_ALGORITHM, KMS_KEY_HEADER, SSE_S3_HEADER},
@@ -25,7 +25,7 @@ pub(super) fn check_settings(
 ) -> Result<(), Error> {
     // Any encryption is enough, even in the legacy format.
     if settings.encrypts_by_default() && encryption.is_none() {
-        return Err(error_condition::needs_encryption(bucket));
+        return Err(rejection::needs_encryption(bucket));
     }
     let has_customer_key =
         encryption.is_some_and(|encryption| encryption.by == KeyHolder::Customer);

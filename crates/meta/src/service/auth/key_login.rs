@@ -5,9 +5,7 @@ use crate::{
     node::Node,
     service::Services,
 };
-use model::{
-    AccessKey, Error, ErrorKind, Sealed, SecretKey, Subject, UserName, error_condition, level,
-};
+use model::{AccessKey, Error, ErrorKind, Sealed, SecretKey, Subject, UserName, level, rejection};
 use proto::v1;
 use state::{Failure, read};
 use std::{any::Any, sync::Arc};
@@ -177,7 +175,7 @@ impl Services {
             let fingerprint = if is_valid { [0; 32] } else { blake3::hash(proof).into() };
             if let Err(wait) = self.node.logins.begin(&client, fingerprint) {
                 count_login("throttled");
-                return Err(error_condition::login_throttled(ErrorKind::Unauthenticated, wait));
+                return Err(rejection::login_throttled(ErrorKind::Unauthenticated, wait));
             }
             self.node.logins.end(&client, fingerprint, is_valid);
         }

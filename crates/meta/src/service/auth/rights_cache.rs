@@ -136,10 +136,12 @@ impl RightsCache {
                 self.confirmed.lock().insert(replica, started);
                 return Ok(());
             }
-            Ok(Err(error)) => error.message,
-            Err(_) => format!("partition {id}: a quorum of its replicas did not respond in time"),
+            Ok(Err(error)) => error.restated(model::ErrorKind::Unavailable),
+            Err(_) => Error::unavailable(format!(
+                "partition {id}: a quorum of its replicas did not respond in time"
+            )),
         };
-        Err(Error::unavailable(format!("cannot check the user's rights: {cause}")))
+        Err(cause.prefixed("cannot check the user's rights: "))
     }
 
     /// The rights of a token, unless the token is revoked.

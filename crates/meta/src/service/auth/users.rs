@@ -4,8 +4,8 @@
 
 use crate::{consensus::partition::RequestError, node::key_checker::ClientKind, service::Services};
 use model::{
-    AccountName, Error, ErrorKind, KeyHash, Protocol, Subject, User, UserKey, UserName,
-    error_condition, level,
+    AccountName, Error, ErrorKind, KeyHash, Protocol, Subject, User, UserKey, UserName, level,
+    rejection,
 };
 use proto::{convert::role_from, v1};
 use state::{Command, PutUser};
@@ -49,7 +49,7 @@ impl Services {
         call: Option<Arc<SupervisedCall>>,
     ) -> Result<v1::LoginResponse, RequestError> {
         let call = &call.ok_or_else(denied)?;
-        let rejected = error_condition::wrong_password;
+        let rejected = rejection::wrong_password;
         // Read on the leader, so that a deleted user gets no new token from any node.
         let view = self.node.directory().linearizable_view().await?;
         let key: UserKey = message.key.parse().map_err(|_| rejected())?;
@@ -128,7 +128,7 @@ impl Services {
                 Protocol::Native => ErrorKind::Unauthenticated,
                 _ => ErrorKind::Exhausted,
             };
-            error_condition::login_throttled(kind, wait)
+            rejection::login_throttled(kind, wait)
         })?;
         let (name, _network) = &client;
         let is_valid = is_verified || checker.check(name, key, stored, client_kind).await?;

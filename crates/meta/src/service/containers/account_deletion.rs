@@ -109,7 +109,7 @@ impl Services {
         while let Some(provider) = self.first_identity(account, IdentityKind::Provider)? {
             // The account still exists, so the caller can try again.
             let deleted = self.delete_provider(provider).await;
-            deleted.map_err(|error| Error::unavailable(error.message))?;
+            deleted.map_err(|error| error.restated(ErrorKind::Unavailable))?;
             self.catch_up(self.node.directory()).await?;
         }
         Ok(())
@@ -151,7 +151,7 @@ impl Services {
 
     /// Reports every failure as *unavailable*: the account still exists, so the caller can try again.
     async fn suspend(&self, target: SuspensionTarget) -> Result<(), Error> {
-        self.suspend_at_leader(target).await.map_err(|error| Error::unavailable(error.message))
+        self.suspend_at_leader(target).await.map_err(|error| error.restated(ErrorKind::Unavailable))
     }
 
     async fn suspend_at_leader(&self, target: SuspensionTarget) -> Result<(), Error> {

@@ -10,8 +10,8 @@ use crate::{
     },
 };
 use model::{
-    AccountName, ContainerId, DEFAULT_ACCOUNT, Error, ErrorKind, ListQuery, PartitionId,
-    Properties, Quota, Right,
+    AccountName, ContainerId, DEFAULT_ACCOUNT, ErrorKind, ListQuery, PartitionId, Properties,
+    Quota, Right,
 };
 use proto::{convert::properties_from, v1};
 use state::{Command, CommandResponse};
@@ -124,7 +124,7 @@ impl Services {
         let had_quota = quota()?.is_some();
         if sets_quota {
             let marked = Box::pin(self.node.mark_quota(partition, account, true)).await;
-            marked.map_err(|error| Error::unavailable(error.message))?;
+            marked.map_err(|error| error.restated(ErrorKind::Unavailable))?;
         }
         let response = self.propose(partition, request_id, command).await;
         let is_decided = match &response {
@@ -137,7 +137,7 @@ impl Services {
         // have begun to mark quotas.
         if is_decided && (sets_quota || has_lost_quota) {
             let marked = Box::pin(self.node.mark_quota(partition, account, false)).await;
-            marked.map_err(|error| Error::indeterminate(error.message))?;
+            marked.map_err(|error| error.restated(ErrorKind::Indeterminate))?;
         }
         response
     }

@@ -4,7 +4,7 @@ use crate::{
     consensus::partition::{Partition, RequestError},
     service::Services,
 };
-use model::{ContainerId, DocumentKind, ErrorKind, Job, error_condition};
+use model::{ContainerId, DocumentKind, ErrorKind, Job, rejection};
 use state::{Command, LogTime, read};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -145,5 +145,5 @@ fn slow_down(job: &Job) -> RequestError {
          a faster one in the bucket's notification configuration",
         job.container
     );
-    error_condition::overloaded(ErrorKind::Unavailable, &text).into()
+    rejection::overloaded(ErrorKind::Unavailable, &text).into()
 }

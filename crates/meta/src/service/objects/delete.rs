@@ -14,8 +14,8 @@ use crate::{
     },
 };
 use model::{
-    ContainerId, Error, ErrorCondition, ErrorKind, ObjectName, PolicyName, Precondition, RequestId,
-    Subject, Version, Which, error_condition::overloaded,
+    ContainerId, Error, ErrorKind, ObjectName, PolicyName, Precondition, RequestId, Subject,
+    Version, Which,
 };
 use proto::{
     convert::{conditions_from, rules_from, which_from},
@@ -216,12 +216,8 @@ async fn run_deletions<T: Send>(
 
 /// An overload stays one, so that the caller slows down and repeats the request.
 fn failed_partway(cause: Error) -> Error {
-    let why = "the request failed partway, and some of the objects may have been deleted";
-    let message = format!("{why}: {}", cause.message);
-    match cause.condition() {
-        Some(ErrorCondition::Overloaded) => overloaded(ErrorKind::Indeterminate, &message),
-        _ => Error::indeterminate(message),
-    }
+    let why = "the request failed partway, and some of the objects may have been deleted: ";
+    cause.restated(ErrorKind::Indeterminate).prefixed(why)
 }
 
 pub(super) fn object_error(error: Error) -> Error {
@@ -248,13 +244,14 @@ mod tests {
 
     #[tokio::test]
     async fn a_request_that_fails_partway_names_its_cause_and_stays_an_overload() {
-        let overload = overloaded(ErrorKind::Unavailable, "the replicas are busy");
+        let overload =
+            model::rejection::overloaded(ErrorKind::Unavailable, "the replicas are busy");
         for cause in [overload, Error::unavailable("a disk hangs")] {
             let deletions = [Ok(()), Err(cause.clone().into())].map(ready);
             let failure = run_deletions(deletions.into_iter(), DeniedItems::default()).await;
             let error = Error::from(failure.unwrap_err());
             assert_eq!(error.kind, ErrorKind::Indeterminate);
-            assert_eq!(error.condition(), cause.condition());
+            assert_eq!(error.cause(), cause.cause());
             assert!(error.message.ends_with(&cause.message), "{error}");
         }
     }

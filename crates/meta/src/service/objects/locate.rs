@@ -164,7 +164,8 @@ impl Services {
                 Err(fatal) => return Err(fatal.into()),
             };
             self.node.unpack(id, name, version).await.map_err(|error| {
-                Error::unavailable(format!("cannot unpack object {name} for the append: {error}"))
+                let context = format!("cannot unpack object {name} for the append: ");
+                error.restated(model::ErrorKind::Unavailable).prefixed(&context)
             })?;
         }
         Err(keeps_changing_error(name))

@@ -12,7 +12,7 @@ use crate::{
 };
 use model::{
     AccountName, AccountNumber, ContainerId, ContainerLock, ContainerName, DocumentKind, Error,
-    ErrorKind, LockMode, PolicyName, Quota, Right, Subject, error_condition,
+    ErrorKind, LockMode, PolicyName, Quota, Right, Subject, rejection,
     sites::{
         ContainerSettings, MirrorRole, SourceSettings, account_remote, is_site_user, site_user,
     },
@@ -97,11 +97,13 @@ impl Services {
         if is_temporary {
             return Ok(());
         }
-        Err(conflict(format!(
+        let message = format!(
             "bucket {name} is fenced and outdated, because another site takes its writes: use that \
              site; here it {}",
-            error_condition::FROZEN_UNTIL_THAWED
-        )))
+            rejection::FROZEN_UNTIL_THAWED
+        );
+        let error = Error::new(ErrorKind::Conflict, Subject::Container, message);
+        Err(error.with_cause(model::ErrorCause::Frozen).into())
     }
 
     /// Rejects a user's change of an account's properties if this site only has a copy of the account. Quotas are
@@ -195,7 +197,7 @@ impl Services {
         let view = self.node.directory().local_view();
         let mirror = read::account_mirror(&*view, account)?;
         if mirror.is_some_and(|mirror| mirror.role.stops_writes()) {
-            return Err(error_condition::account_fenced(account).into());
+            return Err(rejection::account_fenced(account).into());
         }
         Ok(())
     }

@@ -15,7 +15,7 @@ use crate::{
     },
 };
 use futures::future::join_all;
-use model::{ErrorCondition, ErrorKind, SetId, Subject};
+use model::{ErrorCause, ErrorKind, SetId, Subject};
 use proto::v1;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -280,8 +280,7 @@ async fn ask_peer(
             ))))
         }
         Err(error)
-            if error.kind == ErrorKind::Unauthenticated
-                || error.condition() == Some(ErrorCondition::OtherPublicKey) =>
+            if error.kind == ErrorKind::Unauthenticated || error.is(ErrorCause::OtherPublicKey) =>
         {
             Ok(PeerVerdict::Distrusted(error.message))
         }

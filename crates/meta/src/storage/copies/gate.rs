@@ -10,7 +10,7 @@
 
 use super::CopyFault;
 use diagnosis::CopyStatus;
-use model::{Error, ErrorKind, PartitionId, Subject, error_condition::volumes_stay_down};
+use model::{Error, ErrorKind, PartitionId, Subject, rejection::volumes_stay_down};
 use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, VecDeque},

@@ -13,16 +13,13 @@ use super::{
     resource::ResourcePattern,
 };
 use crate::{
-    Result,
+    ErrorCause, Result,
     access::{
         action::{self, ActionBits},
         request::{AnyRequest, Keys, WebIdentity},
     },
 };
-use model::{
-    AccountName, Action, action::Service, error_condition::STATEMENT_NEVER_APPLIES,
-    wildcard::StepBudget,
-};
+use model::{AccountName, Action, action::Service, wildcard::StepBudget};
 
 const ONLY_DENIED: &str = "a policy can deny a cairn: action, but only a base role grants it";
 
@@ -267,7 +264,8 @@ impl PolicyStatement {
             && let Some(reason) = self.obstacle(first, kind)
             && actions.all(|action| self.obstacle(action, kind).is_some())
         {
-            return Err(malformed(format!("{STATEMENT_NEVER_APPLIES} {first}: {reason}")));
+            let error = malformed(format!("a statement can never apply to {first}: {reason}"));
+            return Err(error.with_cause(ErrorCause::InapplicableAction));
         }
         Ok(())
     }
