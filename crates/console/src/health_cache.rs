@@ -2,7 +2,7 @@
 
 use crate::failure::{ConsoleError, Result};
 use client::Client;
-use diagnosis::{Headline, SafetyReport};
+use diagnosis::{Facts, Headline, Report};
 use model::ReplicationStatus;
 use operator::{ClientExt, Survey};
 use std::{cmp::Reverse, sync::Arc, time::Duration};
@@ -20,9 +20,6 @@ const MAX_VERDICT_AGE: Duration = Duration::from_secs(30);
 /// How long a page waits for a new census (redundancy scan) before it uses the last one.
 const CENSUS_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How long a page waits for the replicated buckets, which cannot be listed while a partition has no leader.
-const SOURCES_TIMEOUT: Duration = Duration::from_secs(1);
-
 /// The number of replicated buckets on the health page.
 const MAX_SOURCES: usize = 20;
 
@@ -37,7 +34,7 @@ pub struct ClusterSnapshot {
     /// The cluster report.
     pub survey: Survey,
     /// The verdict and its details.
-    pub safety: SafetyReport,
+    pub safety: Report,
     /// The replicated buckets with the largest lag.
     pub sources: Vec<ReplicationStatus>,
     fetched_at: Instant,
@@ -53,7 +50,7 @@ pub struct HealthCache {
 
 impl HealthCache {
     /// Returns a report that is at most `REPORT_TTL` old.
-    pub async fn snapshot(&self, client: &Client, now: u64) -> Result<Arc<ClusterSnapshot>> {
+    pub async fn snapshot(&self, client: &Client) -> Result<Arc<ClusterSnapshot>> {
         let refresh = async {
             let _guard = self.refresh_lock.lock().await;
             if let Some(snapshot) = self.if_newer_than(REPORT_TTL) {
@@ -64,14 +61,10 @@ impl HealthCache {
             if should_start_census(&survey) {
                 survey = Box::pin(cluster.count_without_waking(CENSUS_TIMEOUT)).await?;
             }
-            let listed = timeout(SOURCES_TIMEOUT, client.list_replications(None)).await;
-            let mut sources = if let Ok(Ok(all)) = listed { all.sources } else { Vec::new() };
-            let mut problems = survey.problems.clone();
-            let naming = operator::name_outages(client, &survey.map, &mut problems);
-            let (mut warnings, ()) = tokio::join!(cluster.access_warnings(&survey), naming);
-            survey.problems = problems;
-            warnings.extend(operator::declaration_warnings(client, now).await);
-            let safety = SafetyReport::with_warnings(&survey, warnings).with_replication(&sources);
+            let facts = operator::health::complete(client, survey).await;
+            let safety = Report::new(&facts, "");
+            let Facts { survey, records, .. } = facts;
+            let mut sources = records.sources;
             sources.sort_by_key(|source| Reverse(source.lag()));
             sources.truncate(MAX_SOURCES);
             let snapshot =
@@ -83,10 +76,10 @@ impl HealthCache {
     }
 
     /// The state in a few words, for a page that must not wait for a new report.
-    pub async fn headline(self: &Arc<Self>, client: Client, now: u64) -> Headline {
+    pub async fn headline(self: &Arc<Self>, client: Client) -> Headline {
         if self.if_newer_than(REPORT_TTL).is_none() && self.refresh_lock.try_lock().is_ok() {
             let cache = self.clone();
-            let refreshing = tokio::spawn(async move { drop(cache.snapshot(&client, now).await) });
+            let refreshing = tokio::spawn(async move { drop(cache.snapshot(&client).await) });
             if self.if_newer_than(MAX_VERDICT_AGE).is_none() {
                 let _ = timeout(Duration::from_millis(500), refreshing).await;
             }

@@ -301,8 +301,7 @@ impl UserRequest {
         for action in REPORT_ACTIONS {
             self.require_not_denied(action)?;
         }
-        let now = self.gateway.env.now_micros();
-        Box::pin(self.state.health_cache.snapshot(&self.gateway_client(), now)).await
+        Box::pin(self.state.health_cache.snapshot(&self.gateway_client())).await
     }
 
     /// The account of the user's own containers.

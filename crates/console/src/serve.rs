@@ -277,8 +277,7 @@ async fn finish(
     };
     let mut state = None;
     if shows_verdict && page.section != Section::Health {
-        let now = request.gateway.env.now_micros();
-        let headline = request.state.health_cache.headline(request.gateway_client(), now);
+        let headline = request.state.health_cache.headline(request.gateway_client());
         state = Some(Box::pin(headline).await);
     }
     let mut banner = None;

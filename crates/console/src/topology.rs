@@ -7,8 +7,8 @@ use crate::{
 };
 use askama::Template;
 use client::admin::{Administrative, Liveness, Volume, VolumeId};
-use diagnosis::{Objection, SafetyReport};
-use operator::{Finding, Survey, Verdict, Warning};
+use diagnosis::{Objection, Report};
+use operator::{Finding, Survey, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// With more volumes than this, each host is one bar, and only volumes in an abnormal state are drawn.
@@ -64,7 +64,7 @@ pub enum FailureImpact {
 
 impl FailureImpact {
     /// Evaluates a host or rack, given by its full name.
-    pub fn of(survey: &Survey, safety: &SafetyReport, domain: &str) -> Self {
+    pub fn of(survey: &Survey, safety: &Report, domain: &str) -> Self {
         let health = &safety.health;
         let impact_if_needed =
             || if is_degraded(survey, safety) { Self::Critical } else { Self::Required };
@@ -92,7 +92,7 @@ impl FailureImpact {
 }
 
 /// Whether reads need a domain to reach chunks outside it: beside a broken link, or on a remote volume that it serves.
-fn is_needed_for_access(survey: &Survey, warnings: &[Warning], domain: &str) -> bool {
+fn is_needed_for_access(survey: &Survey, warnings: &[Finding], domain: &str) -> bool {
     let serves_remote = survey.remote_volumes_served_by(domain).next().is_some();
     // `may_stop` evaluates the whole census, which is too slow for each host of a large cluster.
     !survey.broken_links_without(domain, warnings).is_empty()
@@ -100,12 +100,12 @@ fn is_needed_for_access(survey: &Survey, warnings: &[Warning], domain: &str) -> 
 }
 
 /// Whether chunks, metadata nodes or links are missing, or chunks are not spread over the hosts as they should be.
-fn is_degraded(survey: &Survey, SafetyReport { health, warnings, .. }: &SafetyReport) -> bool {
+fn is_degraded(survey: &Survey, Report { health, warnings, .. }: &Report) -> bool {
     matches!(health.verdict, Verdict::Reduced { .. } | Verdict::Lost { .. })
         || survey.working_nodes(warnings).len() < survey.map.nodes.len()
-        || warnings.iter().any(Warning::is_problem)
+        || warnings.iter().any(Finding::is_problem)
         || health.findings.iter().any(|finding| matches!(finding, Finding::Crowded { .. }))
-        || warnings.iter().any(|warning| matches!(warning, Warning::HostNeeded { .. }))
+        || warnings.iter().any(|warning| matches!(warning, Finding::HostNeeded { .. }))
 }
 
 /// The drawing of one volume.

@@ -4,28 +4,23 @@ use crate::cluster::Cluster;
 use boxed::boxed;
 use client::{
     Error,
-    rpc::metadata::{CallRoute, DIRECTORY, MetadataRpc, call},
+    rpc::metadata::{CallRoute, DIRECTORY, call},
 };
 use model::{
     PartitionId,
     clock::{ClockState, ClockSteps},
 };
 use proto::v1::{self, directory_client::DirectoryClient, upkeep_client::UpkeepClient};
-use std::sync::Arc;
-
-pub(crate) async fn fetch(metadata: &Arc<MetadataRpc>) -> Result<ClockState, Error> {
-    let request = v1::GetMapRequest { leader: true, without_volumes: false };
-    let map = call!(metadata, DIRECTORY, Read, DirectoryClient::get_map, request).await?;
-    let steps = ClockSteps(map.clock_steps.into_iter().map(Into::into).collect());
-    Ok(ClockState { time: map.time, log_time_ahead: map.log_time_ahead, steps })
-}
 
 impl Cluster {
     /// Fetches what the leader of the directory partition knows of the clock.
     #[doc(hidden)]
     #[boxed]
     pub async fn clock(&self) -> Result<ClockState, Error> {
-        fetch(&self.metadata).await
+        let request = v1::GetMapRequest { leader: true, without_volumes: false };
+        let map = call!(self.metadata, DIRECTORY, Read, DirectoryClient::get_map, request).await?;
+        let steps = ClockSteps(map.clock_steps.into_iter().map(Into::into).collect());
+        Ok(ClockState { time: map.time, log_time_ahead: map.log_time_ahead, steps })
     }
 
     /// Confirms that the cluster's clock is right, so that downtimes and jumps of the clock count towards retentions,

@@ -7,7 +7,6 @@ use client::{
     rpc::metadata::{DIRECTORY, call},
 };
 use diagnosis::{GatewayWorker, Survey, WorkerHealth};
-use model::Worker;
 use proto::v1::{self, upkeep_client::UpkeepClient};
 use std::collections::BTreeMap;
 
@@ -21,35 +20,14 @@ pub struct WorkerLimits {
     pub rate: u64,
 }
 
-/// The reports that the nodes hold. A former leader has older ones for some seconds.
-#[derive(Default)]
-pub(crate) struct GatewayReports(BTreeMap<(Worker, String), GatewayWorker>);
-
-impl GatewayReports {
-    /// Leaves out the workers that only later releases know.
-    pub(crate) fn add(&mut self, reports: Vec<v1::GatewayWorker>) {
-        for v1::GatewayWorker { worker, gateway, busy, per_second, trouble } in reports {
-            let Ok(worker) = worker.parse() else { continue };
-            let key = (worker, gateway.clone());
-            self.0.insert(key, GatewayWorker { worker, gateway, busy, per_second, trouble });
-        }
-    }
-
-    pub(crate) fn into_list(self) -> Vec<GatewayWorker> {
-        self.0.into_values().collect()
-    }
-}
-
 impl Cluster {
     /// The health of every worker, including those in gateways.
     #[doc(hidden)]
-    #[boxed]
-    pub async fn all_workers(&self, survey: &Survey) -> Vec<WorkerHealth> {
-        let mut reports = GatewayReports::default();
-        for (_, status) in self.refetch_statuses(survey).await {
-            reports.add(status.gateway_workers);
-        }
-        survey.all_workers(&reports.into_list())
+    pub fn all_workers(survey: &Survey) -> Vec<WorkerHealth> {
+        // A former leader still holds older reports for some seconds.
+        let reports = survey.nodes.iter().flat_map(|status| &status.facts.gateway_workers);
+        let reports = BTreeMap::from_iter(reports.map(|it| ((it.worker, &it.gateway), it.clone())));
+        survey.all_workers(&Vec::from_iter(reports.into_values()))
     }
 
     /// For gateways: reports the state of their workers, and returns the limits of each.

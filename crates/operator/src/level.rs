@@ -166,6 +166,7 @@ mod tests {
             left_out: Vec::new(),
             highest_level,
             trouble: None,
+            facts: Default::default(),
         };
         let node = Node { id: NodeId(id), address: format!("node-{id}:1") };
         let status = level.map(|_| status).ok_or_else(|| Error::unavailable("no response"));

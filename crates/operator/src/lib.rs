@@ -6,6 +6,7 @@
 //! | Job | Start with |
 //! |---|---|
 //! | Volumes, policies, health, workers, members, backups | [`ClientExt::cluster`] |
+//! | The facts that a report on health needs | [`health::collect`] |
 //! | Undo a container's changes since a time | [`ClientExt::rewind_container`] |
 //! | Find out which failures an object survives | [`explain_object`] |
 //!
@@ -16,19 +17,21 @@
 
 mod activity;
 mod activity_reporter;
+mod alerts;
 mod availability;
 mod client_ext;
 mod clock;
 mod cluster;
-mod copies;
 mod explain;
 mod features;
 mod gateway_workers;
 mod goal;
+pub mod health;
 mod level;
 mod links;
 mod maintenance;
 mod members;
+mod node_status;
 mod outage;
 mod recovery;
 mod rewind;
@@ -43,9 +46,8 @@ pub use client_ext::ClientExt;
 pub use cluster::{Cluster, LostObject, NodeReport, problems};
 pub use diagnosis::{
     Advice, DiskStatus, DrainPlan, Explanation, Finding, GoalPlan, GoalRequest, GoalStatus, Health,
-    Kind as ProblemKind, NodeStatus, Note, Problem, RebalancePlan, RecoveryReport, RepairStatus,
-    ReplicaStatus, SearchStatus, StopVerdict, Survey, Topic, Verdict, WaitingStatus, Warning,
-    WorkerHealth, advice,
+    Kind, NodeStatus, Note, RebalancePlan, RecoveryReport, RepairStatus, ReplicaStatus, Report,
+    SearchStatus, StopVerdict, Survey, Topic, Verdict, WaitingStatus, WorkerHealth, advice,
 };
 pub use explain::{Explained, Fitness, explain_object};
 pub use level::Levels;
@@ -61,10 +63,8 @@ pub use {
     activity::RequestTrace,
     activity_reporter::ActivityReporter,
     availability::{Availability, GatewayFault},
-    cluster::declaration_warnings,
     gateway_workers::WorkerLimits,
     members::Welcome,
-    outage::name_outages,
     recovery::{KeepReason, LostEntry, LostPage},
     sites::Sites,
 };

@@ -1,12 +1,15 @@
 //! The links between daemons: each daemon probes and reports its own, and an operator's client combines the reports.
 
-use crate::cluster::Cluster;
+use crate::{
+    cluster::{Cluster, NodeReport, add_statuses},
+    node_status::node_status,
+};
 use boxed::boxed;
 use client::Error;
-use diagnosis::{FaultyLink, Warning};
-use futures::future::{join_all, try_join_all};
-use model::{ClusterMap, Liveness, NodeId, VolumeId};
-use proto::v1::{self, link_report::Fault, upkeep_client::UpkeepClient};
+use diagnosis::{Finding, NodeStatus, Survey, daemon_findings, unresponsive_disks};
+use futures::future::try_join_all;
+use model::{ClusterMap, Liveness, NodeId};
+use proto::v1::{self, upkeep_client::UpkeepClient};
 use std::{collections::BTreeSet, convert::Infallible, time::Duration};
 use tokio::time::{sleep, timeout};
 
@@ -75,84 +78,36 @@ impl Cluster {
         (turn + count) % servers.len().max(1)
     }
 
-    /// The broken links, slow hosts and stalled gateways that are known to those of these metadata nodes that respond.
-    #[boxed]
-    pub async fn link_warnings(&self, map: &ClusterMap, nodes: &[NodeId]) -> Vec<Warning> {
-        let statuses = self.reported_links(map, nodes).await;
-        self.confirm_link_warnings(map, &statuses).await
-    }
-
-    /// The warnings that limit the verdict on safety: [`Self::link_warnings`], and the disks that sleep.
-    #[doc(hidden)]
-    #[boxed]
-    pub async fn verdict_warnings(&self, map: &ClusterMap, nodes: &[NodeId]) -> Vec<Warning> {
-        self.warnings_of_statuses(map, &self.reported_links(map, nodes).await).await
-    }
-
-    pub(crate) async fn warnings_of_statuses(
-        &self,
-        map: &ClusterMap,
-        statuses: &[v1::NodeStatus],
-    ) -> Vec<Warning> {
-        let mut warnings = self.confirm_link_warnings(map, statuses).await;
-        let asleep = statuses.iter().flat_map(|status| &status.asleep);
-        warnings.extend(Warning::of_sleeping_disks(asleep.copied().map(VolumeId).collect()));
-        warnings
-    }
-
-    /// Like [`Self::link_warnings`], but each node first probes every server, so that a link that has just broken counts.
-    /// So does a disk that may have just hung. Takes up to five seconds if a server is silent. Fails unless all of these nodes respond.
+    /// What the daemons report, after each node has probed every server, so that a link that has just broken counts. So
+    /// does a disk that may have just hung. Takes up to five seconds if a server is silent. Fails unless all of these
+    /// nodes respond.
     #[boxed]
     pub async fn probe_links(
         &self,
         map: &ClusterMap,
         nodes: &[NodeId],
-    ) -> Result<Vec<Warning>, Error> {
+    ) -> Result<Vec<Finding>, Error> {
         let mut statuses = self.probed_links(map, nodes).await?;
-        if link_warnings(map, &statuses).iter().any(Warning::is_broken_link) {
+        if has_broken_link(map, &statuses) {
             // A single probe can fail on a full link, so a broken link must be found twice.
             sleep(CONFIRMATION_DELAY).await;
             statuses = self.probed_links(map, nodes).await?;
         }
-        Ok([link_warnings(map, &statuses), unresponsive_disks(map, &statuses)].concat())
+        Ok([daemon_findings(map, &statuses), unresponsive_disks(map, &statuses)].concat())
     }
 
-    /// The disks that are either busy or hung, by those of these metadata nodes that respond.
-    #[doc(hidden)]
+    /// A server that has just started may still be reported as refusing connections. If a link seems broken for that
+    /// reason, this renews the statuses in a survey a moment later, and returns them.
     #[boxed]
-    pub async fn unresponsive_disks(&self, map: &ClusterMap, nodes: &[NodeId]) -> Vec<Warning> {
-        unresponsive_disks(map, &self.reported_links(map, nodes).await)
-    }
-
-    /// The warnings that follow from these statuses. A server that has just started may still be reported as refusing
-    /// connections, so such a warning must be found twice.
-    pub(crate) async fn confirm_link_warnings(
-        &self,
-        map: &ClusterMap,
-        statuses: &[v1::NodeStatus],
-    ) -> Vec<Warning> {
-        let warnings = link_warnings(map, statuses);
-        let reports = statuses.iter().flat_map(|status| &status.links);
-        let has_refusal =
-            reports.flat_map(|report| &report.links).any(|link| link.fault() == Fault::Refused);
-        if !has_refusal || !warnings.iter().any(Warning::is_broken_link) {
-            return warnings;
+    pub(crate) async fn confirm_links(&self, survey: &mut Survey) -> Option<Vec<NodeReport>> {
+        let has_refusal = survey.nodes.iter().any(|status| status.facts.has_refusal);
+        if !has_refusal || !has_broken_link(&survey.map, &survey.nodes) {
+            return None;
         }
         sleep(CONFIRMATION_DELAY).await;
-        let nodes: Vec<_> = statuses.iter().map(|status| NodeId(status.id)).collect();
-        link_warnings(map, &self.reported_links(map, &nodes).await)
-    }
-
-    /// The statuses of the nodes that respond.
-    pub(crate) async fn reported_links(
-        &self,
-        map: &ClusterMap,
-        nodes: &[NodeId],
-    ) -> Vec<v1::NodeStatus> {
-        let request = v1::GetStatusRequest::default();
-        let nodes = nodes.iter().filter_map(|id| map.node(*id));
-        let statuses = join_all(nodes.map(|node| self.request_node_status(node, request))).await;
-        statuses.into_iter().flatten().collect()
+        let reports = self.status_of(&survey.map).await.ok()?;
+        add_statuses(survey, &reports);
+        Some(reports)
     }
 
     /// The statuses of all these nodes, after their probes.
@@ -160,10 +115,11 @@ impl Cluster {
         &self,
         map: &ClusterMap,
         nodes: &[NodeId],
-    ) -> Result<Vec<v1::NodeStatus>, Error> {
+    ) -> Result<Vec<NodeStatus>, Error> {
         let request = v1::GetStatusRequest { probe_links: true };
         let nodes = nodes.iter().filter_map(|id| map.node(*id));
-        try_join_all(nodes.map(|node| self.request_node_status(node, request))).await
+        let messages = try_join_all(nodes.map(|node| self.request_node_status(node, request)));
+        Ok(messages.await?.into_iter().map(node_status).collect())
     }
 
     /// The map as this process sees it: volumes that it cannot reach are down.
@@ -179,48 +135,6 @@ impl Cluster {
     }
 }
 
-/// The warnings about links, slow hosts, gateways, overdue locks, former members and a rollback that follow from the
-/// statuses of the nodes.
-fn link_warnings(map: &ClusterMap, statuses: &[v1::NodeStatus]) -> Vec<Warning> {
-    let mut links = Vec::new();
-    let probed = statuses.iter().flat_map(|status| &status.probed_links);
-    for report in statuses.iter().flat_map(|status| &status.links).chain(probed) {
-        for link in &report.links {
-            let fault = match link.fault() {
-                Fault::Slow => diagnosis::LinkFault::Slow(link.millis),
-                Fault::Refused | Fault::Silent => diagnosis::LinkFault::Broken,
-                Fault::LosesLargePackets => diagnosis::LinkFault::LosesLargePackets,
-            };
-            links.push(FaultyLink { from: report.daemon.clone(), to: link.address.clone(), fault });
-        }
-    }
-    let responding: Vec<_> = statuses.iter().map(|status| NodeId(status.id)).collect();
-    let mut warnings = diagnosis::link_warnings(map, &responding, &links);
-    warnings.extend(statuses.iter().filter_map(|status| {
-        let syncs = status.slow_syncs?;
-        Warning::of_slow_syncs(map, NodeId(status.id), syncs.millis, syncs.peer_millis)
-    }));
-    let gateways = statuses.iter().flat_map(|status| &status.gateways);
-    let stalled =
-        BTreeSet::from_iter(gateways.filter(|it| it.stalled).map(|it| it.gateway.clone()));
-    warnings.extend(stalled.into_iter().map(Warning::of_stalled_gateway));
-    warnings
-        .extend(statuses.iter().filter_map(|it| Warning::of_overdue_bucket(&it.overdue_bucket)));
-    warnings
-        .extend(statuses.iter().filter_map(|status| crate::copies::status_of(status)?.problem()));
-    let without_key = statuses.iter().map(|status| status.versions_without_key);
-    warnings.extend(Warning::of_lost_keys(without_key.fold(0, u64::saturating_add)));
-    let former = BTreeSet::from_iter(statuses.iter().flat_map(|status| &status.former_members));
-    warnings
-        .extend(former.into_iter().filter_map(|address| Warning::of_former_member(map, address)));
-    let newer = statuses.iter().flat_map(|status| &status.newer_volumes);
-    warnings.extend(Warning::of_newer_volumes(newer.copied().map(VolumeId).collect()));
-    warnings
-}
-
-fn unresponsive_disks(map: &ClusterMap, statuses: &[v1::NodeStatus]) -> Vec<Warning> {
-    let nodes = statuses.iter().filter(|status| status.unresponsive_log);
-    let nodes = Vec::from_iter(nodes.map(|status| NodeId(status.id)));
-    let volumes = statuses.iter().flat_map(|status| &status.unresponsive_volumes);
-    Warning::of_unresponsive_disks(map, &nodes, &volumes.copied().map(VolumeId).collect())
+fn has_broken_link(map: &ClusterMap, statuses: &[NodeStatus]) -> bool {
+    daemon_findings(map, statuses).iter().any(Finding::is_broken_link)
 }

@@ -1,14 +1,8 @@
-//! The names of a replica set that has no majority, and of its buckets.
+//! The buckets of a replica set that has no majority.
 
-use crate::cluster::Cluster;
-use boxed::boxed;
 use client::{
     Client, Error,
     rpc::metadata::{CallRoute, call},
-};
-use diagnosis::{
-    Problem,
-    outage::{SetNames, SetOutage},
 };
 use model::{AccountName, ClusterMap, ContainerId, ListedName, PartitionId};
 use proto::v1::{self, metadata_client::MetadataClient};
@@ -20,26 +14,8 @@ const MAX_ACCOUNTS: u32 = 20;
 /// The search for buckets ends once it has found this many.
 const MAX_BUCKETS: usize = 1000;
 
-/// Adds names to the problems that report a replica set without a majority, as far as the other sets tell them
-/// within a few seconds. For the command line and the console.
-#[boxed]
-pub async fn name_outages(client: &Client, map: &ClusterMap, problems: &mut [Problem]) {
-    let outages = SetOutage::all(map, problems);
-    if outages.is_empty() {
-        return;
-    }
-    let unavailable = outages.into_iter().flat_map(|outage| outage.partitions).collect();
-    let client = client.until(Cluster::of(client).status_deadline());
-    let cluster = Cluster::of(&client);
-    let mut buckets = BTreeMap::new();
-    // The buckets that were found before a failure are still right.
-    let (sets, _) =
-        tokio::join!(cluster.sets(), find_buckets_in(&client, map, &unavailable, &mut buckets));
-    SetOutage::add_names(map, problems, &SetNames { sets: sets.unwrap_or_default(), buckets });
-}
-
 /// Only an account lists its buckets, so those of accounts in the unavailable partitions remain unknown.
-async fn find_buckets_in(
+pub(crate) async fn find_buckets_in(
     client: &Client,
     map: &ClusterMap,
     unavailable: &BTreeSet<PartitionId>,

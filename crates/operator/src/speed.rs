@@ -2,7 +2,7 @@
 
 use crate::cluster::Cluster;
 use boxed::boxed;
-use diagnosis::SpeedReport;
+use diagnosis::{SpeedReport, daemon_findings};
 use model::activity::Activity;
 
 impl Cluster {
@@ -15,13 +15,11 @@ impl Cluster {
         if from_requests.is_idle || !activity.account.is_empty() {
             return from_requests;
         }
-        let Ok(survey) = self.survey().await else { return from_requests };
-        let responding: Vec<_> = survey.nodes.iter().map(|node| node.id).collect();
-        let statuses = self.reported_links(&survey.map, &responding).await;
-        let warnings = self.confirm_link_warnings(&survey.map, &statuses).await;
-        let reports = statuses.iter().flat_map(|status| &status.links);
-        let busy = reports.filter(|report| report.processors_exhausted);
-        let busy_daemons = Vec::from_iter(busy.map(|report| report.daemon.as_str()));
-        SpeedReport::with_busy_daemons(activity, Some(&survey), &warnings, &busy_daemons)
+        let Ok(mut survey) = self.survey().await else { return from_requests };
+        self.confirm_links(&mut survey).await;
+        let findings = daemon_findings(&survey.map, &survey.nodes);
+        let busy = survey.nodes.iter().flat_map(|status| &status.facts.busy_daemons);
+        let busy_daemons = Vec::from_iter(busy.map(String::as_str));
+        SpeedReport::with_busy_daemons(activity, Some(&survey), &findings, &busy_daemons)
     }
 }

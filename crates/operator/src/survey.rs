@@ -1,6 +1,6 @@
 //! Collects the reports of all metadata nodes on redundancy (the census) and on background work.
 
-use crate::cluster::{Cluster, MAX_CONCURRENT_NODES};
+use crate::cluster::{Cluster, MAX_CONCURRENT_NODES, add_statuses};
 use boxed::boxed;
 use client::{
     Error,
@@ -8,9 +8,9 @@ use client::{
 };
 use diagnosis::Survey;
 use futures::{StreamExt, stream};
-use model::{Backoff, Node, NodeId, Upkeep};
+use model::{Backoff, ClusterMap, Node, NodeId, Upkeep};
 use proto::v1::{self, upkeep_client::UpkeepClient};
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
 
 /// The initial and the maximum interval between polls for the result of a census.
@@ -44,14 +44,21 @@ impl Cluster {
     /// Fails if no metadata node responds, or if the caller lacks permission.
     #[boxed]
     pub async fn survey(&self) -> Result<Survey, Error> {
-        self.fetch_survey(Default::default(), None).await
+        self.survey_of(self.map().await?).await
+    }
+
+    /// Like [`Self::survey`], for a caller that has the map. It needs no leader.
+    #[boxed]
+    pub(crate) async fn survey_of(&self, map: Arc<ClusterMap>) -> Result<Survey, Error> {
+        self.fetch_survey(map, Default::default(), None).await
     }
 
     /// Like [`Self::survey`], for a proof that waits: wakes the disks that have fallen asleep since [`Self::count`].
     #[doc(hidden)]
     #[boxed]
     pub async fn survey_and_wake(&self) -> Result<Survey, Error> {
-        self.fetch_survey(v1::GetUpkeepRequest { wake: true, ..Default::default() }, None).await
+        let request = v1::GetUpkeepRequest { wake: true, ..Default::default() };
+        self.fetch_survey(self.map().await?, request, None).await
     }
 
     /// Runs a new census, and then returns the same as [`Self::survey`]. If the census takes longer than
@@ -64,7 +71,7 @@ impl Cluster {
     }
 
     /// Like [`Self::count`], but assumes that sleeping disks still work, so the result proves nothing about them.
-    /// [`Self::access_warnings`] names those disks.
+    /// The report on the survey names those disks.
     #[boxed]
     pub async fn count_without_waking(&self, max_wait: Duration) -> Result<Survey, Error> {
         let request = v1::GetUpkeepRequest { let_disks_sleep: true, ..Default::default() };
@@ -82,7 +89,7 @@ impl Cluster {
         let mut poll_interval = POLL_INTERVAL.first;
         loop {
             let was_waking = std::mem::take(&mut census.is_waking);
-            let survey = self.fetch_survey(request, Some(&mut census)).await?;
+            let survey = self.fetch_survey(self.map().await?, request, Some(&mut census)).await?;
             census.is_waking &= !request.let_disks_sleep;
             if census.is_waking {
                 start_time = Instant::now().min(wake_deadline);
@@ -132,17 +139,17 @@ impl Cluster {
     /// Fetches all nodes' reports, and requests a `census` from the nodes that have not started it.
     async fn fetch_survey(
         &self,
+        map: Arc<ClusterMap>,
         request: v1::GetUpkeepRequest,
         mut census: Option<&mut NewCensus>,
     ) -> Result<Survey, Error> {
-        let map = self.map().await?;
         let already_started = census.as_ref().map(|census| census.started_by.clone());
         let requests = map.nodes.clone().into_iter().map(|node| {
             let count = already_started.as_ref().is_some_and(|ids| !ids.contains(&node.id));
             self.fetch_maintenance_report(node, v1::GetUpkeepRequest { count, ..request })
         });
         let responses = stream::iter(requests).buffered(MAX_CONCURRENT_NODES).collect::<Vec<_>>();
-        let (responses, statuses) = tokio::join!(responses, self.status());
+        let (responses, statuses) = tokio::join!(responses, self.status_of(&map));
         let (mut reports, mut failure) = (Vec::new(), None);
         for (node, response) in map.nodes.iter().zip(responses) {
             match response {
@@ -166,8 +173,7 @@ impl Cluster {
         {
             survey.partitions.values_mut().for_each(|report| report.goals = (*goals).clone());
         }
-        survey.problems = self.problems(&survey.map, &statuses).await;
-        survey.nodes = statuses.into_iter().filter_map(|report| report.status.ok()).collect();
+        add_statuses(&mut survey, &statuses);
         Ok(survey)
     }
 

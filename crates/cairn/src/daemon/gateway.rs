@@ -85,7 +85,7 @@ pub async fn run(
         Arc::new(move || {
             let map = latest_map.lock().clone();
             let problems = map.map(|map| diagnosis::write_problems(&map)).unwrap_or_default();
-            problems.into_iter().map(|problem| problem.text).chain(audit.problem()).collect()
+            problems.iter().map(diagnosis::Finding::text).chain(audit.problem()).collect()
         })
     };
     let routes = tonic::service::Routes::default();

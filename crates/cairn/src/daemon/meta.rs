@@ -1,10 +1,11 @@
 //! `cairn meta`: a metadata node.
 
 use super::{
+    alerts::Alerts,
     audit_log::DaemonAudit,
     backups,
     data_dir::DataDir,
-    exporter, listen,
+    exporter, health, listen,
     packing::PackerTask,
     peers::further_set_exists,
     process::{self, DaemonProcess},
@@ -57,7 +58,8 @@ pub async fn run(mut config: MetaSettings, output: Output) -> anyhow::Result<()>
     node.set_awaits_volumes(node.is_bootstrapping());
     let packing = PackerTask::start(&node, client.clone(), config.metadata.packer());
 
-    let routes = upkeep::routes(node.clone());
+    let alerts = Alerts::new(&node, client.clone(), &config.metadata.alerts);
+    let routes = upkeep::routes(node.clone()).add_service(alerts.service());
     let app = App::new(node.gate(), routes, None, health(&node), None)
         .with_call_memory(crate::config::call_memory())
         .with_warnings(warnings(&node));
@@ -65,7 +67,7 @@ pub async fn run(mut config: MetaSettings, output: Output) -> anyhow::Result<()>
     let app = process::with_tls(app, &keys.secret, older_callers)?;
     let stop = StopSignal::draining(config.shutdown_timeout);
     let mut process = DaemonProcess::start(listener, app, stop.clone())?;
-    let workers = spawn_workers(&node, client.clone(), &stop);
+    let workers = spawn_workers(&node, client.clone(), alerts, &stop);
 
     let start = async {
         node.bootstrap().await?;
@@ -93,13 +95,21 @@ pub async fn run(mut config: MetaSettings, output: Output) -> anyhow::Result<()>
     outcome.and(closed)
 }
 
-/// Runs the node's workers and the backups until stopped, or until the node is no longer a member.
-pub fn spawn_workers(node: &Node, client: Client, stop: &StopSignal) -> JoinHandle<()> {
+/// Runs the node's workers, the backups and the checks of health until stopped, or until the node is no longer a member.
+pub fn spawn_workers(
+    node: &Node,
+    client: Client,
+    alerts: Arc<Alerts>,
+    stop: &StopSignal,
+) -> JoinHandle<()> {
     let (node, stopped) = (node.clone(), stop.wait());
+    let (observations, latest) = tokio::sync::watch::channel(None);
     tokio::spawn(async move {
         tokio::select! {
             () = upkeep::run(&node, stopped) => {}
             () = node.removed() => {}
+            () = Box::pin(alerts.run(latest)) => {}
+            () = Box::pin(health::run(node.clone(), client.clone(), observations)) => {}
             () = Box::pin(backups::run(node.clone(), client)) => {}
         }
     })

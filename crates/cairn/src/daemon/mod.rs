@@ -1,5 +1,6 @@
 //! The daemons: each role is assembled from the other crates, served, and shut down gracefully.
 
+mod alerts;
 mod audit_bucket;
 mod audit_log;
 mod auto_upgrade;
@@ -12,6 +13,7 @@ mod declared;
 mod exporter;
 mod gateway;
 mod gateway_tasks;
+mod health;
 mod listen;
 mod logging;
 mod lost_metadata;

@@ -42,7 +42,7 @@ mod tests {
 
     #[test]
     fn a_space_follows_every_heading() {
-        let note = |label| Note { label, text: "text".into(), step: None, volume: None };
+        let note = |label| Note::new(label, "text".into(), None);
         let notes = vec![note("disk"), note("incomplete")];
         let advised = Advised { value: (), advice: Advice { verdict: String::new(), notes } };
         assert_eq!(advised.notes(), "disk      text\nincomplete text\n");

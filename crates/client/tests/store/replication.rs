@@ -239,9 +239,9 @@ async fn jobs_are_listed_leased_and_settled() {
     assert_eq!(source.state_of(&first.name).await.unwrap(), Some(ReplicationState::Completed));
     assert_eq!(source.state_of(&second.name).await.unwrap(), Some(ReplicationState::Failed));
 
-    let warnings =
-        client.cluster().access_warnings(&client.cluster().survey().await.unwrap()).await;
-    assert!(warnings.iter().any(|warning| warning.kind() == "replication_failed"));
+    let collected = operator::health::collect(client, operator::health::Census::Last).await;
+    let report = operator::Report::new(&collected.unwrap().facts, "");
+    assert!(report.warnings.iter().any(|warning| warning.name() == "replication_failed"));
     source.stop().await.unwrap();
     assert_eq!(source.status().await.unwrap(), None);
     cluster.stop().await;

@@ -14,7 +14,7 @@ use crate::{
 };
 use askama::Template;
 use client::admin::{Administrative, Liveness, Worker};
-use diagnosis::{PolicyRow, SafetyReport, note_heading};
+use diagnosis::{PolicyRow, Report, note_heading};
 use model::{Capacity, clock::is_future};
 use operator::{Note, Survey};
 
@@ -64,7 +64,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     let snapshot = request.cluster_snapshot().await?;
     let ClusterSnapshot { survey, safety, sources, .. } = &*snapshot;
     let notes = safety.advice.notes.iter();
-    let setup = notes.clone().filter(|note| !note.is_routine() && safety.is_setup_note(note));
+    let setup = notes.clone().filter(|note| !note.is_routine() && note.is_setup());
 
     let Capacity { total: capacity, free } = Capacity::of(&survey.map.volumes);
     let mut facts = FactList::default();
@@ -82,7 +82,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     let page = HealthPage {
         sign: sign(&headline),
         meaning: headline.meaning,
-        next_step: safety.next_step().map(prose),
+        next_step: safety.next.as_deref().map(prose),
         verdict: prose(&safety.advice.verdict),
         disks: disks_text(survey, safety),
         used_percent: used_percent(capacity, free),
@@ -107,7 +107,7 @@ pub async fn state(request: &UserRequest) -> HandlerResult {
     reply::page(Section::None, "Health", &FactList::default())
 }
 
-fn disks_text(survey: &Survey, safety: &SafetyReport) -> String {
+fn disks_text(survey: &Survey, safety: &Report) -> String {
     let volumes = survey.map.volumes.iter().filter(|volume| volume.exists());
     let (out, in_service): (Vec<_>, Vec<_>) =
         volumes.partition(|volume| volume.administrative == Administrative::Out);

@@ -15,7 +15,7 @@ use crate::{
 };
 use askama::Template;
 use client::admin::{Administrative, VolumeId};
-use diagnosis::{domain, volumes_in};
+use diagnosis::{domain, unresponsive_disks, volumes_in};
 use operator::{Survey, Topic};
 use std::time::Duration;
 
@@ -45,9 +45,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     let snapshot = request.cluster_snapshot().await?;
     let survey = &snapshot.survey;
     let (host, ids) = requested_host(request, survey)?;
-    let nodes = Vec::from_iter(survey.nodes.iter().map(|node| node.id));
-    let cluster = request.gateway_cluster();
-    let mut warnings = cluster.unresponsive_disks(&survey.map, &nodes).await;
+    let mut warnings = unresponsive_disks(&survey.map, &survey.nodes);
     warnings.extend_from_slice(&snapshot.safety.warnings);
     let (volumes, drain) = (volumes_in(&survey.map, &host), survey.drain_plan(&ids));
     let until = volumes

@@ -42,7 +42,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     let garbage_notes = notes.filter(|note| ["garbage", "trash"].contains(&note.label));
     let garbage =
         garbage_notes.filter_map(|note| Some((note.volume?, prose(&sentence(&note.text)))));
-    let workers = request.cluster().all_workers(&snapshot.survey).await;
+    let workers = operator::Cluster::all_workers(&snapshot.survey);
     let rows = workers.iter().map(|health| row(health, snapshot.survey.time));
     reply::page(
         Section::Work,

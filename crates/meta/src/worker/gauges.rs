@@ -1,17 +1,41 @@
-//! Publishes this node's view of the cluster as metrics.
+//! Publishes this node's view of the cluster as metrics, and notices when a new report on health is due.
 //!
 //! Gauges derived from the map are the same on every node. A partition's gauges are set by its leader and are 0
 //! elsewhere, so that the sum over all nodes is correct.
 
 use super::status::known_problems;
 use crate::node::Node;
-use diagnosis::{Kind, NodeStatus, WaitingStatus};
+use diagnosis::{Finding, Kind, NodeStatus, WaitingStatus};
 use metrics::gauge;
 use model::{Administrative, ClusterMap, Error, Liveness};
-use std::time::Duration;
+use state::read;
+use std::{
+    collections::BTreeSet,
+    hash::{DefaultHasher, Hash, Hasher},
+    time::Duration,
+};
 
 /// How often the gauges are set.
 const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A leader whose majority has been silent for this long has lost it.
+const MAX_MAJORITY_SILENCE: Duration = Duration::from_secs(10);
+
+impl Node {
+    /// A number that changes when this node sees something that may change the cluster's health.
+    pub fn health_fingerprint(&self) -> u64 {
+        *self.workers.health_fingerprint.lock()
+    }
+
+    /// Whether this node knows no leader of the directory that has a majority. A leader keeps its role without one.
+    pub fn lacks_majority(&self) -> bool {
+        let directory = self.directory();
+        if directory.is_leader() {
+            return !directory.has_quorum_within(MAX_MAJORITY_SILENCE);
+        }
+        !directory.has_leader()
+    }
+}
 
 pub async fn run(node: Node) {
     loop {
@@ -27,7 +51,12 @@ async fn publish(node: &Node) -> Result<(), Error> {
     publish_node(&status);
     let map = node.registry.map()?;
     publish_volumes(&status, &map);
-    publish_problems(node, &status, &map);
+    let problems = known_problems(&status, &map);
+    let fingerprint = health_fingerprint(node, &status, &map, &problems).await;
+    *node.workers.health_fingerprint.lock() = fingerprint;
+    // Finding these takes a scan of the repair queue, which `Node::problems` cannot afford.
+    let not_empty = problems.into_iter().filter(|problem| problem.kind() == Kind::VolumeNotEmpty);
+    *node.workers.volumes_not_empty.lock() = not_empty.collect();
     Ok(())
 }
 
@@ -65,21 +94,32 @@ fn publish_volumes(status: &NodeStatus, map: &ClusterMap) {
     gauge!("cairn_capacity_bytes").set(capacity.total as f64);
 }
 
-/// Publishes the number of problems of each kind. Also stores the `VolumeNotEmpty` problems for [`Node::problems`],
-/// because finding them takes a scan of the repair queue.
-fn publish_problems(node: &Node, status: &NodeStatus, map: &ClusterMap) {
-    let problems = known_problems(status, map);
-    for kind in Kind::ALL {
-        let count = problems.iter().filter(|problem| problem.kind == *kind).count();
-        gauge!("cairn_problems", "kind" => kind.name()).set(count as f64);
+async fn health_fingerprint(
+    node: &Node,
+    status: &NodeStatus,
+    map: &ClusterMap,
+    problems: &[Finding],
+) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    map.epoch.hash(&mut hasher);
+    problems.iter().for_each(|problem| problem.name().hash(&mut hasher));
+    status.replicas.iter().for_each(|replica| replica.leader.hash(&mut hasher));
+    node.overdue_bucket().hash(&mut hasher);
+    let broken_links = node.reports.links.broken().into_iter();
+    BTreeSet::from_iter(broken_links.map(|link| (link.from, link.to))).hash(&mut hasher);
+    let gateways = node.reports.gateways.recent();
+    gateways.iter().filter(|gateway| gateway.stalled).count().hash(&mut hasher);
+    if status.replicas.iter().any(|replica| replica.repairs_queued > 0) {
+        let reader = node.clone();
+        disk::offload(&*node.seams.disk, move || queue_tolerances(&reader)).await.hash(&mut hasher);
     }
-    gauge!("cairn_problems", "kind" => "clock_overdue")
-        .set(u32::from(node.overdue_bucket().is_some()));
-    let not_empty = problems.into_iter().filter(|problem| problem.kind == Kind::VolumeNotEmpty);
-    *node.workers.volumes_not_empty.lock() = not_empty.collect();
-    let links = diagnosis::link_warnings(map, &[node.id()], &node.reports.links.broken());
-    let broken = links.iter().filter(|warning| warning.is_broken_link()).count();
-    gauge!("cairn_problems", "kind" => "link_broken").set(broken as f64);
-    let stalled = node.reports.gateways.recent().iter().filter(|gateway| gateway.stalled).count();
-    gauge!("cairn_problems", "kind" => "gateway_stalled").set(stalled as f64);
+    hasher.finish()
+}
+
+/// For each partition, how many further losses the weakest metachunk in its repair queue survives.
+fn queue_tolerances(node: &Node) -> Vec<Option<i32>> {
+    let partitions = node.partitions.values();
+    partitions
+        .map(|partition| read::least_tolerance(&*partition.local_view()).ok().flatten())
+        .collect()
 }

@@ -16,7 +16,7 @@ use crate::{
 };
 use boxed::boxed;
 use diagnosis::{
-    DiskStatus, NodeStatus, Problem, RepairStatus, ReplicaStatus, SearchStatus, StatusResponse,
+    DiskStatus, Finding, NodeStatus, RepairStatus, ReplicaStatus, SearchStatus, StatusResponse,
     WaitingStatus,
 };
 use model::{ClusterMap, Error, Liveness, NodeId, PartitionId, PartitionTable, PolicyName, level};
@@ -40,7 +40,7 @@ impl Node {
     /// The status, with the number of chunks of each lost volume that remain in the repair queue. Finished repairs
     /// leave tombstones at the head of the queue, so counting can take long.
     #[boxed]
-    pub async fn status_with_queued_chunks(&self) -> Result<NodeStatus, Error> {
+    pub(crate) async fn status_with_queued_chunks(&self) -> Result<NodeStatus, Error> {
         let status = self.status()?;
         // `status` reads no entry of the queues, so `more` is set for every search whose queue is not empty.
         let has_uncounted_chunks =
@@ -81,6 +81,7 @@ impl Node {
                 .or_else(|| self.stall())
                 .or_else(listing_stall),
             recovering: self.directory().recovery().is_some(),
+            facts: Default::default(),
         })
     }
 
@@ -95,9 +96,9 @@ impl Node {
         let mut problems = known_problems(&status, &map);
         // Only a scan of the repair queue shows whether a volume is empty. `status` makes no such scan, so take these
         // problems from the last update of the gauges.
-        problems.retain(|problem| problem.kind != diagnosis::Kind::VolumeNotEmpty);
+        problems.retain(|problem| problem.kind() != diagnosis::Kind::VolumeNotEmpty);
         problems.extend_from_slice(&self.workers.volumes_not_empty.lock());
-        problems.into_iter().map(|problem| problem.text).collect()
+        problems.iter().map(Finding::text).collect()
     }
 
     fn replica_status(
@@ -272,7 +273,7 @@ fn listing_stall() -> Option<String> {
 }
 
 /// The problems that follow from the map and from the status of one node.
-pub fn known_problems(status: &NodeStatus, map: &ClusterMap) -> Vec<Problem> {
+pub(super) fn known_problems(status: &NodeStatus, map: &ClusterMap) -> Vec<Finding> {
     diagnosis::problems(map, &[StatusResponse { node: status.id, status: Ok(status) }])
 }
 

@@ -1,9 +1,12 @@
 //! What a site knows against taking over: its lost objects, and the report of `cairn cluster health`.
 
 use client::{AccountName, Client, ContainerName, Error, ObjectName};
-use diagnosis::{SafetyReport, Verdict, words::format_count};
+use diagnosis::{Report, Verdict, words::format_count};
 use model::sites::AccountMirror;
-use operator::ClientExt;
+use operator::{
+    ClientExt,
+    health::{Census, collect},
+};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -51,8 +54,7 @@ impl SiteHealth {
                     .push(format!("KMS key {name} is disabled, so its objects cannot be read"));
             }
         }
-        let survey = cluster.survey().await?;
-        let report = SafetyReport::with_warnings(&survey, cluster.access_warnings(&survey).await);
+        let report = Report::new(&collect(client, Census::Last).await?.facts, "");
         if matches!(report.health.verdict, Verdict::Reduced { .. } | Verdict::Lost { .. }) {
             self.notes.insert(0, report.advice.verdict.clone());
         }

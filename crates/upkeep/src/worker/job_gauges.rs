@@ -56,7 +56,7 @@ async fn publish(node: &Node) -> Result<(), Failure> {
 }
 
 /// Visits the sources of replication in this node's copy of a partition.
-pub(super) async fn for_each_source(
+async fn for_each_source(
     node: &Node,
     partition: &Partition,
     mut visit: impl FnMut(&ReplicationStatus),

@@ -2,7 +2,6 @@
 //! Most act only on the partitions that this node leads.
 
 mod examination;
-mod health_gauges;
 mod job_gauges;
 mod moves;
 pub(crate) mod reconcile;
@@ -33,7 +32,6 @@ pub async fn run(node: &Node, shutdown: impl Future<Output = ()>) {
 fn start_workers(node: &Node) -> JoinSet<()> {
     let mut workers = node.start_workers();
     workers.spawn_scanning_loop(job_gauges::run);
-    workers.spawn_scanning_loop(health_gauges::run);
     workers.spawn_scanning_loop(space::gauges::run);
     workers.spawn_scanning_loop(space::history::run);
     workers.spawn_scanning_loop(space::measure::run);

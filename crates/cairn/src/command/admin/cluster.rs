@@ -5,16 +5,19 @@ use crate::{
     arguments::{ClusterAction, ClusterCommand},
     command::common::{jobs::JobTotals, readiness, session, waiting},
     failure::Exit,
-    identity::now_micros,
     output::{Output, Table, time, words},
 };
 use client::{Client, admin::NodeId};
 use diagnosis::{
-    Kind, Leaders, Problem, WaitingStatus, leaders,
+    Finding, Kind, Leaders, WaitingStatus, daemon_findings, leaders,
     outage::{BELOW_FLOOR_ADVICE, SetOutage},
+    problem_lines, problem_text,
 };
 use model::{Administrative, ClusterMap, ErrorKind, Liveness, PartitionId, Subject};
-use operator::{ClientExt, Cluster, Levels, NodeReport, ReplicaStatus, Warning};
+use operator::{
+    ClientExt, Cluster, Levels, NodeReport, ReplicaStatus,
+    health::{Census, Collected, collect},
+};
 use serde::Serialize;
 use std::time::{Duration, Instant};
 
@@ -29,19 +32,19 @@ const UPGRADE_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The output of `cairn cluster status`.
 #[derive(Debug, Serialize)]
-pub(super) struct StatusOutput {
+struct StatusOutput {
     cluster: String,
     /// Whether there are no problems.
-    pub healthy: bool,
+    healthy: bool,
     /// The problems, a sentence each, for people.
     problems: Vec<String>,
     /// The problems in the text output, which has one line for a host that is down.
     #[serde(skip)]
-    pub problem_lines: Vec<String>,
+    problem_lines: Vec<String>,
     /// The kind of each problem, for programs.
     problem_kinds: Vec<&'static str>,
     /// The hosts with a slow link or a slow metadata disk, a sentence each.
-    pub slow_hosts: Vec<String>,
+    slow_hosts: Vec<String>,
     /// The processes that still run, although their metadata nodes are no longer members, a sentence each.
     former_members: Vec<String>,
     epoch: u64,
@@ -183,17 +186,18 @@ async fn run_action(command: ClusterCommand, output: Output) -> anyhow::Result<E
     let (started, must_be_healthy) = (Instant::now(), check || wait.is_some());
     // Computing the health verdict probes the volumes, which may mark some down. If the status is fetched only once,
     // compute the verdict first, so that verdict and status show the same volumes as down.
+    let options = &session::options(&command.access);
     let mut verdict = None;
     if !output.json && !must_be_healthy {
-        verdict = Some(health::quick_verdict(&client).await);
+        verdict = Some(health::quick_verdict(&client, options).await);
     }
     let mut status = loop {
-        let mut status = fetch_status(&client).await;
+        let mut status = fetch_status(&client, options).await;
         // A machine that has just crashed is still marked up, so probe the volumes before trusting a healthy status.
         if must_be_healthy && status.as_ref().is_ok_and(|s| s.healthy) {
             status = async {
                 client.cluster().probe_volumes().await?;
-                fetch_status(&client).await
+                fetch_status(&client, options).await
             }
             .await;
         }
@@ -210,23 +214,10 @@ async fn run_action(command: ClusterCommand, output: Output) -> anyhow::Result<E
             JobTotals::fetch_for_cluster(&client.until(Instant::now() + JOBS_TIMEOUT)).await.ok();
     }
     if !output.json && verdict.is_none() {
-        verdict = Some(health::quick_verdict(&client).await);
+        verdict = Some(health::quick_verdict(&client, options).await);
     }
-    output.show(&status, |status| {
-        let text = format!("{}\n\n{}", verdict.unwrap_or_default(), status.text());
-        with_options(&text, &session::options(&command.access))
-    })?;
+    output.show(&status, |it| format!("{}\n\n{}", verdict.unwrap_or_default(), it.text()))?;
     Ok(if must_be_healthy && !status.healthy { Exit::Failure } else { Exit::Ok })
-}
-
-/// Completes the commands of a recovery in a text, so that they can be pasted.
-pub(super) fn with_options(text: &str, options: &str) -> String {
-    let complete = |part: &str| {
-        let is_step =
-            part.starts_with("cairn recovery ") || part.starts_with("cairn volume rebuild ");
-        format!("{part}{}", if is_step { options } else { "" })
-    };
-    Vec::from_iter(text.split('`').map(complete)).join("`")
 }
 
 /// Raises the level, and returns it. A conflict names a daemon that holds the upgrade back. `first_levels` gets the
@@ -292,44 +283,21 @@ async fn upgrade(
     Ok(())
 }
 
-pub(super) async fn fetch_status(client: &Client) -> Result<StatusOutput, client::Error> {
-    let map = client.cluster().map().await?;
-    let reports = client.cluster().status().await?;
-    let responding = reports.iter().filter(|report| report.status.is_ok());
-    let responding: Vec<_> = responding.map(|report| report.node.id).collect();
-    let links = client.cluster().link_warnings(&map, &responding).await;
-    let mut problems = client.cluster().problems(&map, &reports).await;
-    operator::name_outages(client, &map, &mut problems).await;
-    let mut status = StatusOutput::new(&map, &reports, problems, &links);
-    // The status must not wait for a partition that has no leader.
-    if !status.problem_kinds.contains(&Kind::NoLeader.name()) {
-        for warning in operator::declaration_warnings(client, now_micros(client)).await {
-            status.healthy = false;
-            status.problem_kinds.push(warning.kind());
-            status.problems.push(warning.note().text);
-            status.problem_lines.push(warning.note().text);
-        }
-    }
-    Ok(status)
+/// `options` complete the commands in the text output.
+async fn fetch_status(client: &Client, options: &str) -> Result<StatusOutput, client::Error> {
+    Ok(StatusOutput::new(&collect(client, Census::Skip).await?, options))
 }
 
 impl StatusOutput {
-    fn new(
-        map: &ClusterMap,
-        reports: &[NodeReport],
-        mut problems: Vec<Problem>,
-        links: &[Warning],
-    ) -> Self {
-        diagnosis::remove_link_symptoms(&mut problems, links);
-        let outages = SetOutage::all(map, &problems);
-        let (broken, slow): (Vec<_>, Vec<_>) = links.iter().partition(|link| link.is_problem());
-        let (former, slow): (Vec<_>, Vec<_>) =
-            slow.into_iter().partition(|it| matches!(it, Warning::FormerMember { .. }));
-        let describe = |link: &&Warning| {
-            let note = link.note();
-            format!("{}; {}", note.text, note.step.unwrap_or_default())
+    fn new(Collected { facts, nodes: reports, .. }: &Collected, options: &str) -> Self {
+        let (map, problems) = (&*facts.survey.map, facts.problems());
+        let outages = SetOutage::all(&problems);
+        let of_daemons = daemon_findings(map, &facts.survey.nodes);
+        let texts_of = |kinds: &[Kind]| {
+            let findings = of_daemons.iter().filter(|finding| kinds.contains(&finding.kind()));
+            findings.map(problem_text).collect()
         };
-        let mut leaders = leaders(reports.iter().filter_map(|r| r.status.as_ref().ok()));
+        let mut leaders = leaders(&facts.survey.nodes);
         // A Raft leader keeps its role when it loses its majority.
         leaders.retain(|id, _| outages.iter().all(|outage| !outage.partitions.contains(id)));
         let mut volumes = VolumeCounts::default();
@@ -353,24 +321,12 @@ impl StatusOutput {
             |count: fn(&ReplicaStatus) -> u64| leaders.values().map(|(_, r)| count(r)).sum();
         Self {
             cluster: map.cluster.to_string(),
-            healthy: problems.is_empty() && broken.is_empty(),
-            problem_kinds: broken
-                .iter()
-                .map(|link| link.kind())
-                .chain(problems.iter().map(|problem| problem.kind.name()))
-                .collect(),
-            problem_lines: broken
-                .iter()
-                .map(describe)
-                .chain(diagnosis::problem_lines(map, &problems))
-                .collect(),
-            problems: broken
-                .iter()
-                .map(describe)
-                .chain(problems.into_iter().map(|problem| problem.text))
-                .collect(),
-            slow_hosts: slow.iter().map(describe).collect(),
-            former_members: former.iter().map(describe).collect(),
+            healthy: problems.is_empty(),
+            problem_kinds: problems.iter().map(Finding::name).collect(),
+            problem_lines: problem_lines(map, &problems, options),
+            problems: problems.iter().map(problem_text).collect(),
+            slow_hosts: texts_of(&[Kind::HostSlow, Kind::SyncsSlow]),
+            former_members: texts_of(&[Kind::FormerMember]),
             epoch: map.epoch,
             levels: Levels::of(reports, &[]).ok(),
             default_policy: map.default_policy.to_string(),

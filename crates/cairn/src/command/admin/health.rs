@@ -7,10 +7,12 @@ use crate::{
     output::{Advised, Output, Table},
 };
 use client::{Client, Error};
-use diagnosis::{Note, Objection, PolicyRow, SafetyReport, domain, outage::SetOutage};
-use model::NodeId;
+use diagnosis::{
+    Finding, Kind, Note, Objection, PolicyRow, Report, State, Step, daemon_findings, domain,
+};
 use operator::{
-    ClientExt, Cluster, Health, LostObject, StopVerdict, Survey, Topic, Verdict, Warning,
+    ClientExt, Cluster, Health, LostObject, StopVerdict, Survey, Topic, Verdict,
+    health::{Census, collect, complete},
 };
 use serde::Serialize;
 use std::{
@@ -18,7 +20,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// The timeout of each query for the verdict of `cairn cluster status`, which must work in an unhealthy cluster.
+/// How long a verdict waits for a leader: it must work in an unhealthy cluster.
 const VERDICT_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// How long `cairn cluster status` waits for a new census before it uses the last one.
@@ -39,7 +41,10 @@ const LOST_WITHOUT_OBJECT: &str = "note: the unreadable data may belong to incom
 struct HealthOutput<'a> {
     #[serde(flatten)]
     health: &'a Health,
-    warnings: &'a [Warning],
+    warnings: &'a [Finding],
+    state: State,
+    /// Every finding, with its next step.
+    steps: Vec<Step>,
 }
 
 pub async fn run(
@@ -123,36 +128,34 @@ async fn check_tolerance(
             Some(domain) => obstacles_to_reads(cluster, &survey, domain).await?,
             None => Vec::new(),
         };
-        // They include the stalled gateways.
-        let warnings = match args.wait {
-            Some(_) => cluster.link_warnings(&survey.map, &responding_nodes(&survey)).await,
-            None => Vec::new(),
-        };
-        Ok((survey, obstacles, warnings))
+        Ok((survey, obstacles))
     };
-    let pending_reason = |(survey, obstacles, warnings): &(Survey, Vec<Note>, Vec<Warning>)| {
-        let report = SafetyReport::with_warnings(survey, warnings.clone());
+    let pending_reason = |(survey, obstacles): &(Survey, Vec<Note>)| {
+        let report = Report::with_findings(survey, daemon_findings(&survey.map, &survey.nodes));
         if report.has_stall() || (report.has_lost_keys() && !args.lost) {
             return Some(report.advice.verdict);
         }
         let health = health_of(survey);
         match health.exact && (args.lost || passes(&health)) {
             true => obstacles.first().map(|note| note.text.clone()),
-            false => shortfall(&health).or_else(|| Some(SafetyReport::new(survey).advice.verdict)),
+            false => shortfall(&health).or(Some(report.advice.verdict)),
         }
     };
     let timeout = args.wait.map(|span| span.0).unwrap_or_default();
-    let (mut survey, obstacles, _) =
-        waiting::poll(timeout, output, request, pending_reason).await?;
-    let report = safety_report(client, &mut survey).await;
-    // The verdict must not wait for a partition that has no leader.
-    let listed = client.until(Instant::now() + VERDICT_TIMEOUT).list_replications(None).await;
-    let report = report.with_replication(&listed.map(|all| all.sources).unwrap_or_default());
-    let mut health = Health { findings: report.health.findings.clone(), ..health_of(&survey) };
+    let (survey, obstacles) = waiting::poll(timeout, output, request, pending_reason).await?;
+    let facts = complete(client, survey).await;
+    let report = Report::new(&facts, "");
+    let mut health =
+        Health { findings: report.health.findings.clone(), ..health_of(&facts.survey) };
     if report.has_lost_keys() {
         health.verdict = report.health.verdict;
     }
-    let value = HealthOutput { health: &health, warnings: &report.warnings };
+    let value = HealthOutput {
+        health: &health,
+        warnings: &report.warnings,
+        state: report.state,
+        steps: report.steps(),
+    };
     match &without {
         _ if args.lost => drop(print_lost(cluster, &report.advice.verdict, true, output).await?),
         Some(domain) => {
@@ -172,7 +175,7 @@ async fn check_tolerance(
         }
     }
     let has_unchecked_disks = !report.health.counted
-        && report.warnings.iter().any(|warning| matches!(warning, Warning::DisksAsleep { .. }));
+        && report.warnings.iter().any(|warning| warning.kind() == Kind::DisksAsleep);
     if is_proof && has_unchecked_disks {
         output.note("disks that slept are still being checked: --wait waits for them");
         return Ok(false);
@@ -189,26 +192,14 @@ async fn check_tolerance(
     Ok(passes(&health) && obstacles.is_empty())
 }
 
-/// The report on a survey, with all warnings. Adds the names of unavailable buckets to the survey's problems.
-pub async fn safety_report(client: &Client, survey: &mut Survey) -> SafetyReport {
-    operator::name_outages(client, &survey.map, &mut survey.problems).await;
-    let mut warnings = client.cluster().access_warnings(survey).await;
-    warnings
-        .extend(operator::declaration_warnings(client, crate::identity::now_micros(client)).await);
-    SafetyReport::with_warnings(survey, warnings)
-}
-
-fn responding_nodes(survey: &Survey) -> Vec<NodeId> {
-    survey.nodes.iter().map(|status| status.id).collect()
-}
-
 /// Whether a host may stop, and the warnings about links that the verdict rests on.
 async fn stop_verdict(
     cluster: &Cluster,
     survey: &Survey,
     host: &str,
-) -> Result<(StopVerdict, Vec<Warning>), Error> {
-    let links = cluster.probe_links(&survey.map, &responding_nodes(survey)).await?;
+) -> Result<(StopVerdict, Vec<Finding>), Error> {
+    let responding = Vec::from_iter(survey.nodes.iter().map(|status| status.id));
+    let links = cluster.probe_links(&survey.map, &responding).await?;
     let sets = match cluster.sets_if_several().await {
         // Without the sets, the verdict only objects more often.
         Err(Error::Denied(_)) => model::SetsReport::default(),
@@ -237,7 +228,7 @@ async fn may_stop(
     let mut has_started_census = false;
     let request = async || {
         let survey = waiting::next_survey(cluster, &mut has_started_census).await?;
-        let host = cluster.host_named(&survey, host).await?;
+        let host = Cluster::host_named(&survey, host)?;
         let (verdict, links) = stop_verdict(cluster, &survey, &host).await?;
         Ok(Advised { advice: survey.stop_advice_with(&verdict, &links), value: verdict })
     };
@@ -257,7 +248,10 @@ pub async fn lost(client: &Client, output: Output) -> anyhow::Result<()> {
     // The list of an outdated census can contain objects whose volumes have returned.
     let with_census =
         survey.as_ref().is_ok_and(|survey| matches!(survey.health().verdict, Verdict::Lost { .. }));
-    let verdict = verdict_or_error(cluster, &survey).await;
+    let verdict = match survey {
+        Ok(survey) => Report::new(&complete(client, survey).await, "").advice.verdict,
+        Err(error) => unknown_verdict(&error),
+    };
     let objects = print_lost(cluster, &verdict, with_census, output).await?;
     if !objects.is_empty() {
         note_mirrors(client, &objects, output).await;
@@ -374,33 +368,27 @@ async fn lost_remedy(cluster: &Cluster) -> String {
 }
 
 /// The verdict for `cairn cluster status`. It starts a new census only in a small cluster, where that is cheap.
-pub async fn quick_verdict(client: &Client) -> String {
-    let cluster = || client.until(Instant::now() + VERDICT_TIMEOUT).cluster();
-    let mut survey = cluster().survey().await;
-    let is_cheap = survey.as_ref().is_ok_and(Survey::is_cheap);
-    if is_cheap {
-        survey = cluster().count_without_waking(VERDICT_CENSUS_WAIT).await;
+pub async fn quick_verdict(client: &Client, options: &str) -> String {
+    let collected = async {
+        client.until(Instant::now() + VERDICT_TIMEOUT).cluster().map().await?;
+        collect(client, Census::NewIfCheap(VERDICT_CENSUS_WAIT)).await
+    };
+    let collected = match collected.await {
+        Ok(collected) => collected,
+        Err(error) => return unknown_verdict(&error),
+    };
+    let report = Report::new(&collected.facts, options);
+    let is_current = collected.has_new_census && report.health.counted;
+    // No scan can finish during an outage.
+    let has_outage = report.problems.iter().any(|it| it.kind() == Kind::SetWithoutMajority);
+    if is_current || has_outage {
+        return report.advice.verdict;
     }
-    let verdict = verdict_or_error(&cluster(), &survey).await;
-    match survey {
-        // No scan can finish then.
-        Ok(survey) if survey.problems.iter().any(SetOutage::is_reported_by) => verdict,
-        Ok(survey) if !is_cheap || !survey.health().counted => {
-            format!("{verdict} {FROM_LAST_CENSUS}")
-        }
-        _ => verdict,
-    }
+    format!("{} {FROM_LAST_CENSUS}", report.advice.verdict)
 }
 
-/// The verdict with the reported links: beside a broken one, the cluster does not survive the loss of every host.
-async fn verdict_or_error(cluster: &Cluster, survey: &Result<Survey, Error>) -> String {
-    match survey {
-        Ok(survey) => {
-            let warnings = cluster.verdict_warnings(&survey.map, &responding_nodes(survey)).await;
-            SafetyReport::with_warnings(survey, warnings).advice.verdict
-        }
-        Err(error) => format!("It is not known whether all objects are readable: {error}"),
-    }
+fn unknown_verdict(error: &Error) -> String {
+    format!("It is not known whether all objects are readable: {error}")
 }
 
 /// The table of policies, followed by a blank line; empty if there are no rows.

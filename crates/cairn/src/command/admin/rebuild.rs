@@ -9,9 +9,9 @@ use crate::{
     },
 };
 use client::Client;
-use diagnosis::{VolumeName, outage::SetOutage};
+use diagnosis::VolumeName;
 use model::{Administrative, ClusterMap, Liveness, Volume, VolumeId};
-use operator::{ClientExt, Problem, ProblemKind, RepairStatus, ReplicaStatus, SearchStatus};
+use operator::{ClientExt, Finding, Kind, RepairStatus, ReplicaStatus, SearchStatus};
 use serde::Serialize;
 use std::time::{Duration, Instant};
 
@@ -267,11 +267,11 @@ async fn fetch_progress(client: &Client, volume: VolumeId) -> Result<RebuildView
 }
 
 /// Why the rebuild cannot finish, if the metadata is the cause.
-fn obstacle(problems: &[Problem]) -> Option<String> {
-    let problem = problems.iter().find(|problem| problem.kind == ProblemKind::NoLeader)?;
-    let cause = match SetOutage::is_reported_by(problem) {
-        true => "a replica set has no majority",
-        false => problem.text.as_str(),
+fn obstacle(problems: &[Finding]) -> Option<String> {
+    let problem = problems.iter().find(|problem| problem.is_leaderless())?;
+    let cause = match problem.kind() {
+        Kind::SetWithoutMajority => "a replica set has no majority".to_owned(),
+        _ => problem.text(),
     };
     Some(format!("{cause}; see `cairn cluster status`"))
 }
@@ -370,8 +370,7 @@ mod tests {
 
     #[test]
     fn the_progress_names_a_partition_without_a_leader() {
-        let text = "partition 3 has no leader".to_owned();
-        let waits_for = obstacle(&[Problem { kind: ProblemKind::NoLeader, text }]);
+        let waits_for = obstacle(&[Finding::NoLeader { partition: model::PartitionId(3) }]);
         let line = progress_line(&RebuildView { waits_for, ..RebuildView::new(VolumeId(1)) });
         assert!(line.contains("waiting, because partition 3 has no leader"), "{line}");
     }

@@ -1,6 +1,5 @@
 //! `cairn status`: the reports of `cairn cluster status` and `cairn cluster health` in a few lines.
 
-use super::{cluster, health};
 use crate::{
     arguments::{AccountArgs, ConnectionArgs, StatusCommand},
     command::common::{readiness, session, waiting},
@@ -12,9 +11,12 @@ use crate::{
     },
 };
 use client::{Client, Credentials, Error};
-use diagnosis::{BriefReport, Note, SafetyLevel, SafetyReport, note_heading};
+use diagnosis::{BriefReport, Finding, Note, Report, State, Step, note_heading};
 use model::{AccountName, SYSTEM_ACCOUNT, UsageReport, Worker};
-use operator::{ClientExt, Verdict};
+use operator::{
+    ClientExt,
+    health::{self, Census},
+};
 use serde::Serialize;
 use std::{
     path::PathBuf,
@@ -23,19 +25,6 @@ use std::{
 
 /// The timeout for counting the objects: the status matters most when the store is unhealthy.
 const USAGE_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// The overall state, from the best to the worst.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-enum State {
-    Healthy,
-    /// `cairn cluster status --check` and `cairn cluster health` succeed, but report something to do.
-    Attention,
-    /// One of those commands fails.
-    Degraded,
-    /// Objects are unavailable, or one more failure would make them so.
-    Critical,
-}
 
 /// The status for an operator.
 #[derive(Serialize)]
@@ -60,6 +49,8 @@ struct StoreStatus {
     secret_file: Option<PathBuf>,
     /// Empty if the state is `healthy`.
     problems: Vec<Note>,
+    /// Every finding, with its next step.
+    steps: Vec<Step>,
     #[serde(skip)]
     brief: BriefReport,
     /// Whether the verdict rests on an earlier redundancy scan.
@@ -99,8 +90,8 @@ async fn show(access: &ConnectionArgs, output: Output) -> anyhow::Result<Exit> {
         output.show(&AccountStatus::fetch(&client, account).await, AccountStatus::text)?;
         return Ok(Exit::Denied);
     }
-    let status = StoreStatus::fetch(&client, access).await?;
-    output.show(&status, |it| cluster::with_options(&it.text(), &session::options(access)))?;
+    let status = StoreStatus::fetch(&client, access, output).await?;
+    output.show(&status, StoreStatus::text)?;
     Ok(match status.state {
         State::Healthy | State::Attention => Exit::Ok,
         State::Degraded | State::Critical => Exit::Failure,
@@ -108,30 +99,25 @@ async fn show(access: &ConnectionArgs, output: Output) -> anyhow::Result<Exit> {
 }
 
 impl StoreStatus {
-    async fn fetch(client: &Client, access: &ConnectionArgs) -> anyhow::Result<Self> {
-        // As in `cairn cluster status`, only a small store is scanned anew. The scan probes the volumes, so it comes
-        // before the other report.
-        let mut survey = client.cluster().survey().await?;
-        let is_cheap = survey.is_cheap();
-        if is_cheap {
-            survey = client.cluster().count_without_waking(waiting::CENSUS_TIMEOUT).await?;
-        }
-        let daemons = cluster::fetch_status(client).await?;
-        let report = health::safety_report(client, &mut survey).await;
-        let brief = BriefReport::new(&survey, &report);
+    async fn fetch(
+        client: &Client,
+        access: &ConnectionArgs,
+        output: Output,
+    ) -> anyhow::Result<Self> {
+        let collected =
+            health::collect(client, Census::NewIfCheap(waiting::CENSUS_TIMEOUT)).await?;
+        let survey = &collected.facts.survey;
+        let options = if output.json { String::new() } else { session::options(access) };
+        let report = Report::new(&collected.facts, &options);
+        let brief = BriefReport::new(survey, &report);
         let mut problems = Vec::from_iter(report.tasks().cloned());
         if problems.is_empty() {
-            // The later report may know more.
-            let note = |text: &String| Note {
-                label: "problem",
-                text: text.clone(),
-                step: None,
-                volume: None,
-            };
-            problems.extend(daemons.problem_lines.iter().chain(&daemons.slow_hosts).map(note));
+            // Only `cairn cluster status` lists some problems.
+            problems.extend(report.problems.iter().map(Finding::note));
         }
         Ok(Self {
-            state: State::of(&report, daemons.healthy, &problems),
+            state: report.state,
+            steps: report.steps(),
             disk_losses_survived: brief.losses_survived,
             disks: brief.disks,
             capacity: brief.capacity,
@@ -140,7 +126,7 @@ impl StoreStatus {
             s3: session::credentials(access)?.s3_url().map(str::to_owned),
             backed_up: survey.worker(Worker::Backup).proof,
             secret_file: secret_file(access),
-            is_from_last_scan: !is_cheap || !report.health.counted,
+            is_from_last_scan: !collected.has_new_census || !report.health.counted,
             verdict: report.advice.verdict,
             problems,
             brief,
@@ -158,7 +144,7 @@ impl StoreStatus {
             Some(safety) => text += &note_lines(safety),
             None => text += &line("safety", &self.verdict),
         }
-        text.extend(self.problems.iter().map(note_lines));
+        text.extend(self.brief.notices.iter().chain(&self.problems).map(note_lines));
         text.extend(self.brief.repairs.as_ref().map(note_lines));
         text.extend(self.stored.as_ref().map(Stored::line));
         let (free, capacity) = (format_bytes(self.free), format_bytes(self.capacity));
@@ -179,29 +165,6 @@ impl StoreStatus {
             text += &line("details", "`cairn cluster health` and `cairn cluster status`");
         }
         text
-    }
-}
-
-impl State {
-    fn of(report: &SafetyReport, are_daemons_healthy: bool, problems: &[Note]) -> Self {
-        if report.headline().level == SafetyLevel::Danger {
-            Self::Critical
-        } else if !are_daemons_healthy || !report.health.is_readable() {
-            Self::Degraded
-        } else if !problems.is_empty() || matches!(report.health.verdict, Verdict::Reduced { .. }) {
-            Self::Attention
-        } else {
-            Self::Healthy
-        }
-    }
-
-    fn text(self) -> &'static str {
-        match self {
-            Self::Healthy => "healthy",
-            Self::Attention => "working, but needs attention",
-            Self::Degraded => "DEGRADED",
-            Self::Critical => "CRITICAL",
-        }
     }
 }
 

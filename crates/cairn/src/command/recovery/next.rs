@@ -15,7 +15,10 @@ pub struct NextStep {
 
 impl NextStep {
     pub fn new(step: Step, connection: &UserAccess) -> Self {
-        let command = step.command().map(|command| with_connection(command, connection));
+        let command = step.command().map(|command| match step.has_recovery_command() {
+            true => with_connection(command, connection),
+            false => command + &session::options(&connection.access),
+        });
         Self { text: step.sentence(), command, step }
     }
 
@@ -27,15 +30,13 @@ impl NextStep {
     }
 }
 
-/// Adds the options by which this command has reached the cluster.
-pub fn with_connection(mut command: String, connection: &UserAccess) -> String {
+/// Adds to a command of `cairn recovery` the options by which this one has reached the cluster.
+pub fn with_connection(command: String, connection: &UserAccess) -> String {
     let UserAccess { access, secret_file, meta, .. } = connection;
-    command += &session::options(access);
-    if command.starts_with("cairn recovery") {
-        let secret_file = secret_file.as_ref().map(|path| path.to_string_lossy().into_owned());
-        let meta = (!meta.is_empty()).then(|| meta.join(","));
-        command += &session::option("--secret-file", "CAIRN_SECRET_FILE", secret_file);
-        command += &session::option("--meta", "CAIRN_META", meta);
-    }
+    let secret_file = secret_file.as_ref().map(|path| path.to_string_lossy().into_owned());
+    let meta = (!meta.is_empty()).then(|| meta.join(","));
     command
+        + &session::options(access)
+        + &session::option("--secret-file", "CAIRN_SECRET_FILE", secret_file)
+        + &session::option("--meta", "CAIRN_META", meta)
 }

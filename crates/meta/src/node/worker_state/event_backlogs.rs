@@ -3,9 +3,9 @@
 //! Once an account has used up its share, the writes to its longest queues wait for their deliveries. Only the queue of a
 //! *dead* webhook, which has accepted nothing for an hour, is cut instead.
 
-use diagnosis::{MAX_ACCOUNT_EVENTS, Warning};
+use diagnosis::MAX_ACCOUNT_EVENTS;
 use model::{AccountName, ContainerId, Job};
-use parking_lot::{Mutex, RwLock};
+use parking_lot::RwLock;
 use state::{LogTime, read::EventQueue};
 use std::{collections::BTreeMap, time::Duration};
 
@@ -19,7 +19,6 @@ const DEAD_MARGIN: u64 = MAX_ACCOUNT_EVENTS / 10;
 pub struct EventBacklogs {
     /// The queues of the accounts that have used half of their share.
     limits: RwLock<BTreeMap<ContainerId, QueueLimit>>,
-    warnings: Mutex<Vec<Warning>>,
 }
 
 /// The limits of one queue until the next count.
@@ -52,16 +51,11 @@ impl EventBacklogs {
             }
         }
         *self.limits.write() = limits;
-        *self.warnings.lock() = jobs.iter().filter_map(Warning::of_events).collect();
     }
 
     /// The limits of a container's queue. `None` if it is far from them.
     pub(crate) fn limit(&self, id: &ContainerId) -> Option<QueueLimit> {
         self.limits.read().get(id).copied()
-    }
-
-    pub fn warnings(&self) -> Vec<Warning> {
-        self.warnings.lock().clone()
     }
 }
 

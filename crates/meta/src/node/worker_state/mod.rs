@@ -56,7 +56,9 @@ pub struct WorkerState {
     /// Serializes membership changes.
     pub(crate) membership_lock: tokio::sync::Mutex<()>,
     /// The problems of volumes that are out and not empty, as of the last update of the gauges.
-    pub(crate) volumes_not_empty: parking_lot::Mutex<Vec<diagnosis::Problem>>,
+    pub(crate) volumes_not_empty: parking_lot::Mutex<Vec<diagnosis::Finding>>,
+    /// See [`Node::health_fingerprint`](crate::Node::health_fingerprint).
+    pub(crate) health_fingerprint: Mutex<u64>,
     /// A bucket in which a retention, a lifecycle rule or an expiry has waited too long for a confirmation of the
     /// clock, if the last search has found one.
     pub(crate) overdue_bucket: Mutex<Option<String>>,

@@ -111,9 +111,10 @@ fn a_downtime_is_a_problem_only_while_a_retention_is_a_day_overdue() {
         vault.put_object(&name("deed"), "").await.unwrap();
         let problems = async || {
             let client = cluster.new_client();
-            let map = client.cluster().map().await.unwrap();
-            let warnings = client.cluster().link_warnings(&map, &[map.nodes[0].id]).await;
-            Vec::from_iter(warnings.iter().map(|warning| warning.kind()))
+            let collected = operator::health::collect(&client, operator::health::Census::Skip);
+            let mut problems = collected.await.unwrap().facts.problems();
+            problems.retain(|problem| problem.kind() == operator::Kind::ClockOverdue);
+            Vec::from_iter(problems.iter().map(|problem| problem.name()))
         };
         let problems_after = async |downtime: Duration| {
             cluster.stop("meta-0").await;

@@ -43,7 +43,7 @@ fn new_leader_restarts_the_census_and_a_paused_host_is_not_repaired() {
 
         let health = wait_for_verdict(&cluster, Verdict::Reduced { survives: 1 }).await;
         assert_eq!(health.policies[0].metachunks, OBJECTS);
-        assert!(health.findings.iter().any(|it| it.kind() == "host_paused"), "{health:?}");
+        assert!(health.findings.iter().any(|it| it.name() == "host_paused"), "{health:?}");
         assert_eq!(repairs_queued(&cluster).await, 0);
         let pass = WorkerChange { run: true, ..WorkerChange::default() };
         set_worker(&cluster, Worker::Comparison, pass).await;

@@ -1,14 +1,14 @@
 //! The order, the limits and the pauses of repair.
 
 use super::steps::{
-    Chunks, HOUR, check_objects, chunks_on, data_leader, limit_to, pause_for, problems, put,
-    repair_one_at_a_time, repairs_queued, set_worker, wait_for, wait_for_verdict, wait_until_down,
-    wait_until_healthy, wait_until_repaired,
+    Chunks, HOUR, check_objects, chunks_on, data_leader, follow, limit_to, pause_for, problems,
+    put, repair_one_at_a_time, repairs_queued, set_worker, wait_for, wait_for_verdict,
+    wait_until_down, wait_until_healthy, wait_until_repaired,
 };
 use client::admin::Worker;
 use futures::future::join_all;
 use model::{BlobId, Method, Policy, VolumeId};
-use operator::{ClientExt, Problem, ProblemKind, Verdict};
+use operator::{ClientExt, Finding, Kind, Verdict};
 use simulation::{observer::Observer, script::Setup};
 use std::{collections::BTreeMap, time::Duration};
 
@@ -143,21 +143,23 @@ fn repair_pauses_while_many_volumes_are_down() {
         let before = Chunks::from_iter(cluster.observer.files());
         let failing = ["chunk-1", "chunk-2"];
         join_all(failing.map(|node| cluster.stop(node))).await;
-        let is_pause = |problem: &Problem| {
-            problem.kind == ProblemKind::RepairsPaused
-                && problem.text.contains("repair is paused because 2 of 5 volumes are down")
+        let is_pause = |problem: &Finding| {
+            problem.kind() == Kind::RepairsPaused
+                && problem.text().contains("repair is paused because 2 of 5 volumes are down")
         };
-        let has_pause = |problems: &Vec<Problem>| problems.iter().any(is_pause);
+        let has_pause = |problems: &Vec<Finding>| problems.iter().any(is_pause);
         wait_for("the pause", async || problems(&cluster).await, has_pause).await;
         cluster.advance(2 * GRACE).await;
         assert_eq!(Chunks::from_iter(cluster.observer.files()), before);
 
         // The machine that returns first would end the pause, and the chunks of the other would be rebuilt.
-        set_worker(&cluster, Worker::Repair, pause_for(HOUR)).await;
-        join_all(failing.map(|node| cluster.start(node))).await;
-        wait_until_down(&cluster, 0).await;
-        set_worker(&cluster, Worker::Repair, pause_for(Duration::ZERO)).await;
-        wait_until_healthy(&cluster).await;
+        let bring_back = async || {
+            set_worker(&cluster, Worker::Repair, pause_for(HOUR)).await;
+            join_all(failing.map(|node| cluster.start(node))).await;
+            wait_until_down(&cluster, 0).await;
+            set_worker(&cluster, Worker::Repair, pause_for(Duration::ZERO)).await;
+        };
+        follow(&cluster, "repairs_paused", "bring back", bring_back).await;
         wait_until_repaired(&cluster).await;
         assert_eq!(Chunks::from_iter(cluster.observer.files()), before);
         check_objects(&cluster.new_client(), 0..OBJECTS).await;
@@ -175,8 +177,8 @@ fn degraded_upload_is_repaired_when_the_volume_returns() {
         wait_until_down(&cluster, 1).await;
         put(&cluster.client, 0..1).await;
         assert_eq!(cluster.observer.referenced_chunks().len(), 3);
-        let is_waiting = |problem: &Problem| {
-            problem.kind == ProblemKind::RepairsWaiting && problem.text.contains("wait for repair")
+        let is_waiting = |problem: &Finding| {
+            problem.kind() == Kind::RepairsWaiting && problem.text().contains("wait for repair")
         };
         let listed = problems(&cluster).await;
         assert!(listed.iter().any(is_waiting), "{listed:?}");

@@ -4,10 +4,18 @@ use client::{
     AccountName, Client, ContainerName, InContainer, ObjectName,
     admin::{Worker, WorkerChange},
 };
+use diagnosis::{Report, State};
 use futures::future::join_all;
 use model::{ChunkName, Liveness, PartitionId, VolumeId};
-use operator::{ClientExt, Health, Problem, Verdict};
-use simulation::{invariant::redundancy, script::ScriptedCluster, workload::ACCOUNT};
+use operator::{
+    ClientExt, Finding, Health, Verdict,
+    health::{Census, Local, Watcher, collect, complete},
+};
+use simulation::{
+    invariant::{one_report, redundancy},
+    script::ScriptedCluster,
+    workload::ACCOUNT,
+};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt::Debug,
@@ -105,12 +113,49 @@ pub(super) async fn wait_until_down(cluster: &ScriptedCluster, count: usize) {
 }
 
 /// The problems that `cairn cluster status` lists.
-pub(super) async fn problems(cluster: &ScriptedCluster) -> Vec<Problem> {
+pub(super) async fn problems(cluster: &ScriptedCluster) -> Vec<Finding> {
     cluster.client.cluster().survey().await.unwrap().problems
 }
 
 pub(super) async fn wait_until_healthy(cluster: &ScriptedCluster) {
     wait_for("a healthy cluster", async || problems(cluster).await, Vec::is_empty).await;
+}
+
+/// The report of `cairn cluster health`, once that of a node and the problems of `cairn cluster status` agree with it.
+pub(super) async fn report(cluster: &ScriptedCluster) -> Report {
+    let client = &cluster.client;
+    let look = async || {
+        let report = Report::new(&complete(client, cluster.survey().await).await, "");
+        assert_eq!(one_report::check(&report), None);
+        let status = collect(client, Census::Skip).await.unwrap().facts;
+        let map = status.survey.map.clone();
+        let local = Local { map, is_in_first_set: true, lacks_majority: false, change: 0 };
+        let facts = Watcher::default().poll(client, local).await.unwrap().unwrap();
+        let of_node = Report::new(&facts, "");
+        (one_report::check_collectors(&report, &of_node, &status.problems()), report)
+    };
+    wait_for("reports that agree", look, |(difference, _)| difference.is_none()).await.1
+}
+
+/// Waits for a finding whose step has these words, does the step by hand, and waits until the cluster is healthy.
+pub(super) async fn follow(
+    cluster: &ScriptedCluster,
+    kind: &str,
+    words: &str,
+    by_hand: impl AsyncFnOnce(),
+) {
+    let steps = async || report(cluster).await.steps();
+    wait_for(&format!("{kind} with the step {words:?}"), steps, |steps| {
+        let of_kind = steps.iter().filter(|step| step.kind.name() == kind);
+        of_kind.flat_map(|step| &step.step).any(|step| step.contains(words))
+    })
+    .await;
+    by_hand().await;
+    let state = async || {
+        let report = report(cluster).await;
+        (report.state, report.steps())
+    };
+    wait_for("a healthy cluster", state, |(state, _)| *state == State::Healthy).await;
 }
 
 /// Waits until all objects are whole, and the volumes that are up hold exactly the chunks that the metadata references
