@@ -152,6 +152,6 @@ def test_the_size_of_a_deleted_folder_is_that_of_its_old_versions(main, bucket, 
 def test_a_file_beyond_the_quota_is_refused_before_its_first_part(main, bucket, browser):
     assert browser.post("settings", {"do": "quota", "quota": "100MB"}).status_code == 303
     assert 'value="100MB"' in browser.get("settings").text
-    assert "quota" in browser.upload("begin", name="large", size=2 * PART, modified=1)["error"]
+    assert f"{bucket} has a limit of" in browser.upload("begin", name="large", size=2 * PART, modified=1)["error"]
     assert "Uploads" not in main.s3.list_multipart_uploads(Bucket=bucket)
     assert "upload" in browser.upload("begin", name="fits", size=PART + 1, modified=1)

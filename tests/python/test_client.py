@@ -96,8 +96,11 @@ def test_configure_changes_only_the_given_settings(box):
     box.configure(policy="EC42", quota=3)
     box.configure(properties={"a": "1"})
     assert (box.show().policy, box.show().quota) == ("EC42", 3)
-    with pytest.raises(cairn.Exhausted):
+    with pytest.raises(cairn.Exhausted) as raised:
         box.put("a", b"1234")
+    error = raised.value
+    assert isinstance(error, cairn.QuotaExceeded)
+    assert (error.container, error.account, error.unit, error.limit) == (box.show().name, None, "bytes", 3)
     box.configure(policy=None, quota=None, clear=True)
     assert (box.show().policy, box.show().quota, box.show().properties) == (None, None, {})
 

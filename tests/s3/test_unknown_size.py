@@ -64,5 +64,5 @@ def test_a_chunked_upload_through_swift_is_refused_before_its_end(limited):
                 if select.select([connection], [], [], 0)[0]:
                     break
                 connection.sendall(b"%x\r\n%b\r\n" % (MIB, bytes(MIB)))
-        assert connection.recv(12) in (b"HTTP/1.1 413", b"HTTP/1.1 507")
+        assert connection.recv(12) == b"HTTP/1.1 413"
     assert user.keys(bucket) == []

@@ -105,6 +105,12 @@ impl Client {
         self.with_connections(self.inner.metadata.within_quotas(), self.inner.chunk_servers.clone())
     }
 
+    /// Returns a client whose errors do not say which quota a write exceeds, for a caller outside the account.
+    #[doc(hidden)]
+    pub fn hiding_quotas(&self) -> Client {
+        self.with_connections(self.inner.metadata.hiding_quotas(), self.inner.chunk_servers.clone())
+    }
+
     /// Returns a client that creates no container whose name another account has in S3, but fails with
     /// [`Error::Conflict`]. Such a container hides the other bucket from its account's access keys. A client with an
     /// access key always behaves so.

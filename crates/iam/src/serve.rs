@@ -189,3 +189,18 @@ fn finish(
     response.extensions_mut().insert(details);
     response
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::{ErrorKind, Subject};
+
+    #[test]
+    fn an_unknown_outcome_says_that_the_change_may_have_been_made() {
+        let silence = model::Error::new(ErrorKind::Indeterminate, Subject::Request, "no response");
+        for cause in [silence, model::rejection::overloaded(ErrorKind::Indeterminate, "busy")] {
+            let error = translate(crate::access::store_error(cause.into()));
+            assert!(error.message.contains("change may have been made"), "{}", error.message);
+        }
+    }
+}

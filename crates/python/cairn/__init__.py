@@ -43,6 +43,7 @@ from .errors import (
     NotFound,
     ObjectExists,
     PreconditionFailed,
+    QuotaExceeded,
     RangeNotSatisfiable,
     TimedOut,
     Unavailable,
@@ -55,6 +56,6 @@ __all__ = [
     "Container", "ContainerEntry", "ContainerInfo", "Corrupt", "DeadlineReached", "Denied", "Drained", "Error",
     "EtagMismatch", "Exhausted", "Frozen", "Indeterminate", "Invalid", "LengthMismatch", "Locked", "Newest",
     "NoSuchAccount", "NoSuchContainer", "NoSuchObject", "NotFound", "ObjectEntry", "ObjectExists", "ObjectInfo", "Page",
-    "Place", "PolicyChange", "PreconditionFailed", "PutOptions", "RangeNotSatisfiable", "Reader", "Removed", "Source",
-    "Stored", "TextWriter", "TimedOut", "Unavailable", "Versioning", "Writer", "container_id",
+    "Place", "PolicyChange", "PreconditionFailed", "PutOptions", "QuotaExceeded", "RangeNotSatisfiable", "Reader",
+    "Removed", "Source", "Stored", "TextWriter", "TimedOut", "Unavailable", "Versioning", "Writer", "container_id",
 ]

@@ -96,6 +96,15 @@ class Exhausted(Error):
     kind = "exhausted"
 
 
+class QuotaExceeded(Exhausted):
+    """The write exceeds the quota of a `container` or an `account`: `limit` "bytes" or "objects", as `unit` says."""
+
+    container: str | None = None
+    account: str | None = None
+    unit: str | None = None
+    limit: int | None = None
+
+
 class Unavailable(Error):
     """The call certainly had no effect; a later retry may succeed."""
 

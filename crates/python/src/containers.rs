@@ -15,7 +15,11 @@ pub async fn call(call: &str, client: &Client, arguments: &Arguments) -> Result<
             let create = client.create_container(account, container);
             json!(with!(create, arguments, properties, policy, versioning, quota).await?)
         }
-        "show" => json!(client.show_container(account, container).await?),
+        "show" => {
+            let mut shown = client.show_container(account, container).await?;
+            shown.quota = shown.byte_limit();
+            json!(shown)
+        }
         "update" => {
             let update = with_changes!(client.update_container(account, container), arguments);
             let mut update = with!(update, arguments, versioning);

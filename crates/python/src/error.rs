@@ -1,6 +1,9 @@
 //! The library's errors as the exceptions of `cairn.errors`.
 
-use client::{Error, types::ErrorCondition};
+use client::{
+    Error,
+    types::{ErrorCause, QuotaScope, QuotaUnit},
+};
 use pyo3::prelude::*;
 
 pub type Result<T> = std::result::Result<T, BindingError>;
@@ -74,11 +77,18 @@ fn exception(py: Python<'_>, class: &str, error: &Error) -> PyResult<PyErr> {
     }
     let exception = py.import("cairn.errors")?.getattr(class)?.call1((message,))?;
     exception.setattr("kind", error.kind().to_string())?;
-    let has_advice = matches!(
-        error.condition(),
-        Some(ErrorCondition::WrongPassword | ErrorCondition::Unreachable)
-    );
+    let has_advice =
+        matches!(error.cause(), Some(ErrorCause::WrongPassword | ErrorCause::Unreachable));
     exception.setattr("_has_advice", has_advice)?;
+    if let Some(ErrorCause::QuotaExceeded(Some(excess))) = error.cause() {
+        match &excess.scope {
+            QuotaScope::Bucket(name) => exception.setattr("container", name.as_str())?,
+            QuotaScope::Account(name) => exception.setattr("account", name.as_str())?,
+        }
+        let unit = if excess.unit == QuotaUnit::Bytes { "bytes" } else { "objects" };
+        exception.setattr("unit", unit)?;
+        exception.setattr("limit", excess.limit)?;
+    }
     Ok(PyErr::from_value(exception))
 }
 
@@ -95,6 +105,7 @@ fn exception_class_name(error: &Error) -> &'static str {
         Error::Precondition(_) => "PreconditionFailed",
         Error::Conflict(_) if error.is_frozen() => "Frozen",
         Error::Conflict(_) => "Conflict",
+        _ if matches!(error.cause(), Some(ErrorCause::QuotaExceeded(_))) => "QuotaExceeded",
         Error::Exhausted(_) => "Exhausted",
         Error::Unavailable(_) => "Unavailable",
         Error::BelowQuorum { .. } => "BelowQuorum",

@@ -241,9 +241,8 @@ impl PendingCommit<'_> {
         extents: Vec<Extent>,
         orphans: &OrphanGuard,
     ) -> Result<CommitOutcome, Error> {
-        let (ids, size) = (self.request_ids(), self.size);
-        let outcome = self.run_with_ids(&ids, None, extents, orphans).await;
-        outcome.map_err(|error| error.with_write_size(Some(size)))
+        let ids = self.request_ids();
+        self.run_with_ids(&ids, None, extents, orphans).await
     }
 
     /// Commits with these request IDs. If an inline attempt with the same IDs got no response, `unresolved_since` is

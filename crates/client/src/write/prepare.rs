@@ -108,8 +108,7 @@ impl MetadataPlacer {
         avoid: Vec<VolumeId>,
     ) -> Result<PreparedBlob, Error> {
         let sent_at = Instant::now();
-        let response =
-            self.call(count, avoid).await.map_err(|error| error.with_write_size(self.size))?;
+        let response = self.call(count, avoid).await?;
         let check_after = response.check_quota_after.filter(|_| self.size.is_none());
         let quota = check_after
             .map(|check_after| Box::new(QuotaWatch { placer: self.clone(), check_after }));
@@ -186,9 +185,7 @@ pub(crate) async fn prepare_copy(
         ..Default::default()
     };
     let (metadata, route, sent_at) = (&handle.metadata, handle.route(), Instant::now());
-    let response = call!(metadata, route, Read, MetadataClient::prepare, request)
-        .await
-        .map_err(|error| error.with_write_size(size))?;
+    let response = call!(metadata, route, Read, MetadataClient::prepare, request).await?;
     let blobs = response.blobs.iter().map(|blob| BlobId::try_from(&blob[..]));
     let blobs: Vec<_> = blobs.collect::<Result<_, _>>()?;
     if blobs.len() != extents {

@@ -14,7 +14,11 @@ async fn put_concurrently(
         let key = format!("{size}-{number}");
         match client.put_object(&account("acme"), name, &object(&key), test_data(size)).await {
             Ok(_) => Some((name.clone(), key)),
-            Err(Error::Exhausted(error)) if error.message.contains("quota") => None,
+            Err(error @ Error::Exhausted(_))
+                if matches!(error.cause(), Some(model::ErrorCause::QuotaExceeded(Some(_)))) =>
+            {
+                None
+            }
             Err(error) => panic!("{error:?}"),
         }
     };

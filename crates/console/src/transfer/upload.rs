@@ -24,7 +24,7 @@ use gateway::{
     },
 };
 use http::StatusCode;
-use model::{Action, Quota, Subject, Usage};
+use model::Action;
 use s3::object::completion::CompletedUpload;
 use serde_json::{Value, json};
 
@@ -62,7 +62,8 @@ pub async fn begin(request: &UserRequest) -> HandlerResult {
     let (id, stored_parts) = match find_resumable(request, &container, &name, &file).await? {
         Some(page) => (page.upload.id, page.parts.iter().map(|part| part.number).collect()),
         None => {
-            check_quota(&container, size)?;
+            // Parts count in full until the upload is completed.
+            container.check_room(size, 0)?;
             let mut description = new_metadata(&name);
             description.properties.insert(properties::internal_key(FILE_PROPERTY), file);
             let key = request.gateway.default_key(&container, Some(&name)).await?;
@@ -75,18 +76,6 @@ pub async fn begin(request: &UserRequest) -> HandlerResult {
     json_reply(
         &json!({ "name": name, "upload": id.to_string(), "part_bytes": part_bytes(size), "stored": stored_parts }),
     )
-}
-
-/// Rejects a file whose parts would exceed a quota of its bucket. Parts count in full until the upload is completed.
-fn check_quota(container: &Container, size: u64) -> Result<()> {
-    let own = container.quota.map(|bytes| Quota(Usage { bytes, objects: u64::MAX }));
-    let swift = Quota::of(&container.properties, Quota::CONTAINER_PROPERTIES);
-    let before = Usage { bytes: container.bytes.saturating_add(container.uploading), objects: 0 };
-    let after = Usage { bytes: before.bytes.saturating_add(size), objects: 0 };
-    for quota in [own, swift].into_iter().flatten() {
-        quota.check((Subject::Container, &container.name), before, after)?;
-    }
-    Ok(())
 }
 
 /// The destination container. Uploads from an empty account's start page create it.

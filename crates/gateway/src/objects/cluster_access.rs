@@ -8,7 +8,7 @@ use crate::objects::{
     rights::{CallerPrivileges, CallerRights, ClusterEnforcedRights, NoTargetRights},
 };
 use client::{Client, admin::Role, types::Rules};
-use s3::{access::AccessRequest, settings::BucketSettings};
+use s3::{access::AccessRequest, operation::Operation, settings::BucketSettings};
 use std::sync::Arc;
 
 /// A client for the cluster, with the privileges of an authorized caller. A handler gets it after authorization; the
@@ -56,14 +56,15 @@ impl ClusterAccess {
 
     /// Unrestricted access under S3's rules, for the gateway's own jobs and for look-ups that authorization needs.
     pub fn of_gateway(gateway: &Gateway) -> Self {
-        let privileges = CallerPrivileges { is_owner: true, is_quota_exempt: true };
+        let privileges =
+            CallerPrivileges { is_owner: true, is_quota_exempt: true, sees_quotas: true };
         Self::new(gateway, Arc::new(NoTargetRights), Rules::S3, privileges)
     }
 
     /// Access under S3's rules with the rights of a user's token, which the metadata nodes enforce.
     pub fn of_token(gateway: &Gateway, role: Role, token: &str) -> Self {
-        let privileges =
-            CallerPrivileges { is_owner: false, is_quota_exempt: !role.is_of_account() };
+        let is_quota_exempt = !role.is_of_account();
+        let privileges = CallerPrivileges { is_owner: false, is_quota_exempt, sees_quotas: true };
         let mut access = Self::new(gateway, Arc::new(ClusterEnforcedRights), Rules::S3, privileges);
         access.reader.client = access.reader.client.with_token(token);
         access
@@ -84,7 +85,13 @@ impl ClusterAccess {
     fn for_caller(self, request: &AccessRequest<'_>) -> Self {
         let signer = request.context.caller.signer();
         let is_quota_exempt = signer.is_some_and(|signer| !signer.role.is_of_account());
-        Self { privileges: CallerPrivileges { is_owner: false, is_quota_exempt }, ..self }
+        let is_of_account = signer.is_some_and(|it| it.user.account() == Some(request.account));
+        // Anybody may hold a presigned URL or a form.
+        let is_bearer = request.context.operation == Operation::PostObject
+            || request.context.query.is_presigned();
+        let sees_quotas = (is_of_account || is_quota_exempt) && !is_bearer;
+        let privileges = CallerPrivileges { is_owner: false, is_quota_exempt, sees_quotas };
+        Self { privileges, ..self }
     }
 
     /// Sets the rights with which symlinks and manifests are followed.
@@ -103,8 +110,10 @@ impl ClusterAccess {
 
     /// The client for a write that counts against the account's quota, unless the caller is exempt.
     pub fn within_quotas(&self) -> Client {
+        let CallerPrivileges { is_quota_exempt, sees_quotas, .. } = self.privileges;
         let client = self.client();
-        if self.privileges.is_quota_exempt { client.clone() } else { client.within_quotas() }
+        let client = if is_quota_exempt { client.clone() } else { client.within_quotas() };
+        if sees_quotas { client } else { client.hiding_quotas() }
     }
 }
 

@@ -63,9 +63,6 @@ pub enum Error {
     /// The task that was opening a segment was cancelled or panicked.
     #[error("opening a segment was interrupted")]
     Interrupted,
-    /// A quota of the container or its account is used up.
-    #[error("the upload exceeds a quota")]
-    QuotaExceeded,
     /// The archive container does not exist, or the archived name would be too long.
     #[error("cannot archive the old version: the archive does not exist, or the name is too long")]
     NoArchive,
@@ -113,7 +110,6 @@ impl Error {
             | Self::TargetMismatch { .. } => ErrorKind::Corrupt,
             Self::KeyUnavailable(_) => ErrorKind::Unavailable,
             Self::Interrupted => ErrorKind::Internal,
-            Self::QuotaExceeded => ErrorKind::Exhausted,
             Self::NoArchive | Self::ExpiryMismatch => ErrorKind::Precondition,
         }
     }
@@ -129,19 +125,19 @@ impl Error {
     }
 }
 
+/// What every API says if a write got no answer in time.
+pub const UNKNOWN_OUTCOME: &str =
+    "The outcome is unknown: the change may have been made. Check before you retry.";
+
 impl From<client::Error> for Error {
     fn from(error: client::Error) -> Self {
         Self::Client(Arc::new(error))
     }
 }
 
-/// The gateway error behind a client error: a failed read of the upload's source, or an exceeded quota.
+/// The gateway error behind a client error: a failed read of the upload's source.
 pub fn gateway_cause(error: &client::Error) -> Option<&Error> {
-    static EXCEEDED: Error = Error::QuotaExceeded;
     match error {
-        client::Error::Exhausted(cause) if model::Quota::is_exceeded_error(cause) => {
-            Some(&EXCEEDED)
-        }
         client::Error::Source(source) => source.get_ref()?.downcast_ref(),
         _ => None,
     }

@@ -11,6 +11,8 @@ pub struct CallerPrivileges {
     pub is_owner: bool,
     /// Whether the caller is exempt from account quotas.
     pub is_quota_exempt: bool,
+    /// Whether the caller belongs to the bucket's account, and so learns which quota a write exceeds.
+    pub sees_quotas: bool,
 }
 
 /// A pending authorization.

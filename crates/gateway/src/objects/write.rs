@@ -131,7 +131,6 @@ pub async fn write(
 /// Whether the cached container is frozen or over quota. If so, the metadata nodes are asked before the body is read,
 /// so that a client waiting for `100 Continue` receives the error instead.
 fn is_likely_rejected(container: &Container, length: Option<u64>) -> bool {
-    let used = container.bytes.saturating_add(container.uploading);
-    let used_after = used.saturating_add(length.unwrap_or(0));
-    container.frozen != Frozen::No || container.quota.is_some_and(|quota| used_after > quota)
+    let used_after = container.usage().bytes.saturating_add(length.unwrap_or(0));
+    container.frozen != Frozen::No || container.byte_limit().is_some_and(|limit| used_after > limit)
 }

@@ -14,7 +14,7 @@ use s3::{
 
 /// The message of the only `SlowDown` after which a request may have been applied.
 const OVERLOADED: &str =
-    "Please reduce your request rate: the store is overloaded. A change may still be applied.";
+    "Please reduce your request rate: the store is overloaded. The change may have been made.";
 
 /// The precondition headers of writes and deletes.
 const CONDITIONS: [&str; 5] = [
@@ -77,7 +77,7 @@ impl S3Error {
 
     /// Whether a limit has rejected the request before it changed anything.
     pub fn is_throttled(&self) -> bool {
-        self.0.code == Code::SlowDown && self.0.message != OVERLOADED
+        self.0.code == Code::SlowDown && self.0.cause != Some(s3::ErrorCause::Overloaded)
     }
 
     /// The outcome for the audit log.
@@ -161,7 +161,6 @@ impl From<error::Error> for S3Error {
             ),
             KeyUnavailable(text) => Code::ServiceUnavailable.because(text),
             Interrupted | WrongMasterKey => Code::InternalError.because(error.to_string()),
-            QuotaExceeded => Code::QuotaExceeded.because("The upload exceeds a quota."),
             ArchiveDenied(text) => Code::AccessDenied.because(text),
             NoArchive => Code::InvalidBucketState
                 .because("The bucket's Swift archive for older versions does not exist."),
@@ -216,6 +215,10 @@ impl From<&Error> for S3Error {
 
 /// Maps a capacity or quota error. Not to 503: SDKs would send the body again.
 fn capacity_error(error: &Error) -> S3Error {
+    if let Some(model::ErrorCause::QuotaExceeded(excess)) = error.cause() {
+        let figures = excess.as_ref().map(|excess| format!(": {excess}")).unwrap_or_default();
+        return Code::QuotaExceeded.because(format!("The upload exceeds a quota{figures}.")).into();
+    }
     tracing::warn!(%error, "a request was rejected for lack of space or quota");
     S3Error(match error {
         Error::Exhausted(cause)
@@ -225,7 +228,7 @@ fn capacity_error(error: &Error) -> S3Error {
                 "The request exceeds a quota or a limit. The gateway's log has the details.",
             )
         }
-        _ if error.condition() == Some(model::ErrorCondition::DeletesRefused) => {
+        _ if error.is(model::ErrorCause::DeletesRefused) => {
             Code::InsufficientCapacity.because(
                 "The disk of the store's metadata is so full that even deletes fail. Ask the operator to \
                  remove other files or snapshots from it: see `cairn cluster status`.",
@@ -240,12 +243,11 @@ fn capacity_error(error: &Error) -> S3Error {
 /// Maps a server-side failure. Its message is only logged, because it contains addresses.
 fn server_error(error: &Error) -> S3Error {
     tracing::warn!(%error, "a request failed");
-    if error.condition() == Some(model::ErrorCondition::Overloaded) {
-        return S3Error(Code::SlowDown.because(OVERLOADED));
+    if error.is(model::ErrorCause::Overloaded) {
+        return S3Error(Code::SlowDown.because(OVERLOADED).with_cause(s3::ErrorCause::Overloaded));
     }
     S3Error(match error.kind() {
-        ErrorKind::Indeterminate => Code::ServiceUnavailable
-            .because("It is not known whether the request was applied. Check before you retry."),
+        ErrorKind::Indeterminate => Code::ServiceUnavailable.because(error::UNKNOWN_OUTCOME),
         ErrorKind::Unavailable => {
             Code::ServiceUnavailable.because("The store is temporarily unavailable. Try again.")
         }
@@ -259,15 +261,25 @@ mod tests {
 
     #[test]
     fn overload_is_a_slow_down_that_promises_no_outcome() {
-        let timeout = model::error_condition::overloaded(ErrorKind::Indeterminate, "no response");
+        let timeout = model::rejection::overloaded(ErrorKind::Indeterminate, "no response");
         let error = S3Error::from(Error::from(timeout));
         assert_eq!((error.0.code, error.is_throttled()), (Code::SlowDown, false));
     }
 
     #[test]
+    fn an_unknown_outcome_says_that_the_change_may_have_been_made() {
+        let silence = model::Error::new(ErrorKind::Indeterminate, Subject::Request, "10.0.0.1");
+        for cause in [silence, model::rejection::overloaded(ErrorKind::Indeterminate, "10.0.0.1")] {
+            let S3Error(error) = S3Error::from(Error::from(cause));
+            assert!(error.message.contains("change may have been made"), "{}", error.message);
+            assert!(!error.message.contains("10.0.0.1"), "{}", error.message);
+        }
+    }
+
+    #[test]
     fn a_refused_delete_is_not_told_to_delete_objects() {
-        let why = format!("node 1 is full: {}", model::error_condition::NOT_EVEN_DELETES);
-        let error = Error::Exhausted(model::Error::new(ErrorKind::Exhausted, Subject::Node, why));
+        let full = model::Error::new(ErrorKind::Exhausted, Subject::Node, "node 1 is full");
+        let error = Error::Exhausted(full.with_cause(model::ErrorCause::DeletesRefused));
         let S3Error(error) = S3Error::from(error);
         assert_eq!(error.code, Code::InsufficientCapacity);
         assert!(error.message.contains("even deletes fail"), "{}", error.message);

@@ -89,7 +89,9 @@ impl SwiftCall {
         let SwiftPermit { is_owner, used_tags } = Box::pin(rights.check(action, None)).await?;
         let read = read_address(action).filter(|_| !used_tags && action.method.is_safe());
         rights.readable = read.map(|address| (address.full_name(), address.which));
-        let privileges = CallerPrivileges { is_owner, is_quota_exempt: self.caller.is_reseller() };
+        let is_quota_exempt = self.caller.is_reseller();
+        let sees_quotas = is_owner || self.caller.is_of(action.account);
+        let privileges = CallerPrivileges { is_owner, is_quota_exempt, sees_quotas };
         Ok(ClusterAccess::of_swift_caller(&self.gateway, Arc::new(rights), privileges))
     }
 

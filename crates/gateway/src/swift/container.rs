@@ -98,7 +98,7 @@ async fn write_headers(
     headers::set(headers, "accept-ranges", "bytes");
     let classes = call.gateway.storage_classes().await?;
     headers::set(headers, "x-storage-policy", classes.standard(container.policy.as_ref()).as_str());
-    let mut visible = container.properties.clone();
+    let mut visible = quota::shown_properties(container);
     visible.retain(|key, _| action_to_read(key).is_none_or(|action| !denied.contains(&action)));
     metadata::write_headers(headers, &visible, ResourceKind::Container);
     if call.sees_secrets(access).await? {
@@ -327,7 +327,7 @@ async fn update(
     check_versions(Some(record), &changes)?;
     let mut changes = changes;
     if !access.is_owner() {
-        quota::keep_container_quotas(&record.properties, &mut changes)?;
+        quota::keep_container_quotas(&quota::shown_properties(record), &mut changes)?;
     }
     let mut after: SwiftMetadataChanges = metadata::user_metadata(&record.properties)
         .map(|(key, value)| (key.to_owned(), Some(value.to_owned())))
@@ -347,6 +347,9 @@ async fn update(
     let mut update = access.client().update_container(call.account(), &record.name);
     if let Some(versioning) = versions::versioning(&call.headers, record.versioning)? {
         update = update.versioning(versioning);
+    }
+    if let Some(bytes) = quota::change_record(call, record, &changes)? {
+        update = update.quota(bytes);
     }
     for (key, value) in changes {
         update = match value {

@@ -1,6 +1,6 @@
 //! Error responses.
 
-use crate::http::path::escape;
+use crate::{http::path::escape, swift::bulk::report::status_line};
 use http::{HeaderName, HeaderValue, Response, StatusCode, header};
 use std::borrow::Cow;
 use transport::{Body, full_body};
@@ -14,6 +14,8 @@ pub struct SwiftError {
     html: bool,
     /// The message; `None` for the status's default text.
     text: Option<Cow<'static, str>>,
+    /// Whether a bulk report has the message too, because the status alone would mislead or not suffice.
+    is_reported: bool,
     /// Further headers.
     pub(super) headers: Vec<(HeaderName, HeaderValue)>,
 }
@@ -24,11 +26,22 @@ pub type SwiftResult<T = Response<Body>> = Result<T, SwiftError>;
 impl SwiftError {
     /// An error with the status's default text.
     pub fn new(status: StatusCode) -> Self {
-        Self { status, html: true, text: None, headers: Vec::new() }
+        Self { status, html: true, text: None, is_reported: false, headers: Vec::new() }
     }
 
     pub fn with_message(status: StatusCode, text: impl Into<Cow<'static, str>>) -> Self {
         Self { html: false, text: Some(text.into()), ..Self::new(status) }
+    }
+
+    /// An error whose message also appears in a bulk report.
+    pub fn reported(status: StatusCode, text: impl Into<Cow<'static, str>>) -> Self {
+        Self { is_reported: true, ..Self::with_message(status, text) }
+    }
+
+    /// The entry for one name in a bulk report.
+    pub fn report_entry(&self) -> String {
+        let status = status_line(self.status);
+        if self.is_reported { format!("{status}: {}", self.text()) } else { status }
     }
 
     /// An error with an HTML page.

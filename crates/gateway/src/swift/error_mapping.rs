@@ -111,9 +111,6 @@ impl From<error::Error> for SwiftError {
             Interrupted | WrongMasterKey => {
                 Self::with_message(StatusCode::INTERNAL_SERVER_ERROR, error.to_string())
             }
-            QuotaExceeded => {
-                Self::with_message(StatusCode::PAYLOAD_TOO_LARGE, "Upload exceeds quota.")
-            }
             ArchiveDenied(text) => Self::with_message(StatusCode::FORBIDDEN, text),
             NoArchive => Self::new(StatusCode::PRECONDITION_FAILED),
             ExpiryMismatch => {
@@ -140,16 +137,20 @@ impl From<&Error> for SwiftError {
             let reason = reason.and_then(|inner| inner.downcast_ref::<BodyError>());
             return reason.map_or_else(|| Self::new(client_closed()), Self::from);
         }
-        if error.condition() == Some(model::ErrorCondition::Overloaded) {
+        if let Some(model::ErrorCause::QuotaExceeded(excess)) = error.cause() {
+            let figures = excess.as_ref().map(|it| format!(" The {it}.")).unwrap_or_default();
+            let text = format!("Upload exceeds quota.{figures}");
+            return Self::reported(StatusCode::PAYLOAD_TOO_LARGE, text);
+        }
+        if error.is(model::ErrorCause::Overloaded) {
             tracing::warn!(%error, "a request failed");
-            let text = "Slow down: the store is overloaded. A change may still be applied.";
-            return Self::with_message(StatusCode::SERVICE_UNAVAILABLE, text)
+            let text = "Slow down: the store is overloaded. The change may have been made.";
+            return Self::reported(StatusCode::SERVICE_UNAVAILABLE, text)
                 .header(header::RETRY_AFTER, 1);
         }
         if error.kind() == ErrorKind::Indeterminate {
             tracing::warn!(%error, "a request failed with an unknown outcome");
-            let text = "It is not known whether the request was applied. Check before you retry.";
-            return Self::with_message(StatusCode::SERVICE_UNAVAILABLE, text);
+            return Self::reported(StatusCode::SERVICE_UNAVAILABLE, error::UNKNOWN_OUTCOME);
         }
         let status = match error {
             Error::EtagMismatch { .. } => StatusCode::UNPROCESSABLE_ENTITY,
@@ -193,8 +194,21 @@ mod tests {
     use super::*;
 
     #[test]
+    fn an_unknown_outcome_says_that_the_change_may_have_been_made_also_in_bulk_reports() {
+        let failure = |kind| model::Error::new(kind, model::Subject::Request, "no response");
+        let overload = model::rejection::overloaded(ErrorKind::Indeterminate, "no response");
+        for cause in [failure(ErrorKind::Indeterminate), overload] {
+            let error = SwiftError::from(Error::from(cause));
+            assert!(error.text().contains("change may have been made"), "{error}");
+            assert_eq!(error.report_entry(), format!("503 Service Unavailable: {}", error.text()));
+        }
+        let certain = SwiftError::from(Error::from(failure(ErrorKind::Unavailable)));
+        assert_eq!(certain.report_entry(), "503 Service Unavailable");
+    }
+
+    #[test]
     fn overload_asks_the_client_to_retry() {
-        let timeout = model::error_condition::overloaded(ErrorKind::Indeterminate, "no response");
+        let timeout = model::rejection::overloaded(ErrorKind::Indeterminate, "no response");
         let error = SwiftError::from(Error::from(timeout));
         assert_eq!(error.status, StatusCode::SERVICE_UNAVAILABLE);
         assert!(error.headers.contains(&(header::RETRY_AFTER, HeaderValue::from(1))));

@@ -4,7 +4,7 @@ use crate::{
     http::headers,
     swift::{call::SwiftCall, error::SwiftError, metadata::SwiftMetadataChanges},
 };
-use client::Properties;
+use client::{Container, Properties, admin::Role};
 use http::{HeaderMap, HeaderName, StatusCode};
 use model::Quota;
 
@@ -34,6 +34,41 @@ pub(crate) fn check_container_change(changes: &SwiftMetadataChanges) -> Result<(
         }
     }
     Ok(())
+}
+
+/// A container's properties as Swift shows them: with its byte quota, however that was set.
+pub(crate) fn shown_properties(container: &Container) -> Properties {
+    let mut properties = container.properties.clone();
+    if let Some(bytes) = container.byte_limit() {
+        properties.insert(BYTE_LIMIT_PROPERTY.to_owned(), bytes.to_string());
+    }
+    properties
+}
+
+/// The new quota for a container's record, if it has one there and the changes name the byte quota.
+///
+/// # Errors
+/// 403 if an owner by the account's ACL would raise or remove that quota, which takes the role of an admin.
+pub(crate) fn change_record(
+    call: &SwiftCall,
+    container: &Container,
+    changes: &SwiftMetadataChanges,
+) -> Result<Option<Option<u64>>, SwiftError> {
+    let Some((limit, value)) = container.quota.zip(changes.get(BYTE_LIMIT_PROPERTY)) else {
+        return Ok(None);
+    };
+    let bytes: Option<u64> = value.as_ref().and_then(|text| text.parse().ok());
+    let is_admin = call.caller.user().is_some_and(|user| user.role == Role::Admin)
+        && call.caller.is_of(&container.account);
+    if is_admin || call.caller.is_reseller() {
+        // The record cannot hold a quota of zero.
+        return Ok((bytes != Some(0)).then_some(bytes));
+    }
+    if bytes.is_some_and(|bytes| bytes <= limit) {
+        return Ok(None);
+    }
+    let text = format!("Only the admins of the account can lift this quota above {limit} bytes.");
+    Err(SwiftError::with_message(StatusCode::FORBIDDEN, text))
 }
 
 /// Removes the quotas from a non-owner's changes. Unchanged values are accepted, so that a client can repeat

@@ -114,7 +114,7 @@ calls! {
     #[scans] flush_account: AccountStepRequest => StepResponse;
     create_container: CreateContainerRequest => CreatedResponse with creator;
     show_container: ContainerRequest => Container with right_to_see;
-    update_container: UpdateContainerRequest => Empty with highest_right, calling_user;
+    update_container: UpdateContainerRequest => Empty with highest_right, calling_user, writer;
     delete_container: DeleteContainerRequest => Empty;
     delete_empty_container: DeleteEmptyContainerRequest => Empty;
     lock_container: LockContainerRequest => CreatedResponse with creator;

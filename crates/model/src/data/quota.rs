@@ -1,8 +1,11 @@
-//! Quotas that are properties of containers and accounts, and the usage that counts against them.
+//! The quotas of containers and accounts, and the usage that counts against them.
 
-use crate::{Error, ErrorCondition, Properties, Subject, error_condition};
+use crate::{
+    Container, Error, ErrorCause, ErrorKind, Properties, QuotaExcess, QuotaScope, QuotaUnit,
+    Subject,
+};
 use serde::{Deserialize, Serialize};
-use std::{fmt::Display, ops};
+use std::{fmt, ops};
 
 /// The bytes and objects that count against quotas. Sums and differences saturate.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,12 +36,49 @@ impl ops::Sub for Usage {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Quota(pub Usage);
 
+impl Container {
+    /// The bucket's quota, if it has one. Its bytes may be stored twice, in [`Self::quota`] and in the property
+    /// `quota-bytes`. If the two differ, the lower counts.
+    pub fn limits(&self) -> Option<Quota> {
+        let in_properties = Quota::of(&self.properties, Quota::CONTAINER_PROPERTIES);
+        let Some(bytes) = self.quota else { return in_properties };
+        let Quota(limit) = in_properties.unwrap_or(Quota::of_bytes(u64::MAX));
+        Some(Quota(Usage { bytes: bytes.min(limit.bytes), ..limit }))
+    }
+
+    /// The most bytes that the bucket may hold, if its quota limits them.
+    pub fn byte_limit(&self) -> Option<u64> {
+        self.limits().map(|Quota(limit)| limit.bytes).filter(|bytes| *bytes != u64::MAX)
+    }
+
+    /// What counts against the bucket's quota.
+    pub fn usage(&self) -> Usage {
+        Usage { bytes: self.bytes.saturating_add(self.uploading), objects: self.live_objects }
+    }
+
+    /// Checks a write that adds `added_bytes`, and replaces `freed_bytes`, against the bucket's quota.
+    ///
+    /// # Errors
+    /// As [`Quota::check`].
+    pub fn check_room(&self, added_bytes: u64, freed_bytes: u64) -> Result<(), Error> {
+        let Some(quota) = self.limits() else { return Ok(()) };
+        let before = self.usage();
+        let bytes = before.bytes.saturating_sub(freed_bytes).saturating_add(added_bytes);
+        quota.check(QuotaScope::Bucket(self.name.clone()), before, Usage { bytes, ..before })
+    }
+}
+
 impl Quota {
     /// The property keys of a container's byte limit and object limit.
     pub const CONTAINER_PROPERTIES: [&str; 2] = ["quota-bytes", "quota-count"];
 
     /// The property keys of an account's byte limit and object limit.
     pub const ACCOUNT_PROPERTIES: [&str; 2] = ["quota-bytes", "swift:x-account-quota-count"];
+
+    /// A quota that limits only the bytes.
+    pub fn of_bytes(bytes: u64) -> Self {
+        Self(Usage { bytes, objects: u64::MAX })
+    }
 
     /// Reads the quota from the properties with these keys, if any. A non-numeric value means no limit, because
     /// older releases stored any text.
@@ -58,16 +98,11 @@ impl Quota {
     ///
     /// # Errors
     /// *Exhausted* if the bytes or the objects increase, and then exceed the quota.
-    pub fn check(
-        &self,
-        (subject, name): (Subject, &dyn Display),
-        before: Usage,
-        after: Usage,
-    ) -> Result<(), Error> {
+    pub fn check(&self, scope: QuotaScope, before: Usage, after: Usage) -> Result<(), Error> {
         if after.bytes > self.0.bytes.max(before.bytes) {
-            Err(exceeded((subject, name), self.0.bytes, "byte"))
+            Err(QuotaExcess { scope, unit: QuotaUnit::Bytes, limit: self.0.bytes }.into())
         } else if after.objects > self.0.objects.max(before.objects) {
-            Err(exceeded((subject, name), self.0.objects, "object"))
+            Err(QuotaExcess { scope, unit: QuotaUnit::Objects, limit: self.0.objects }.into())
         } else {
             Ok(())
         }
@@ -80,31 +115,45 @@ impl Quota {
     /// *Exhausted* if they are not.
     pub fn check_unknown_size(
         &self,
-        owner: (Subject, &dyn Display),
+        scope: QuotaScope,
         used_bytes: u64,
         freed_bytes: u64,
     ) -> Result<(), Error> {
         if used_bytes.saturating_sub(freed_bytes) <= self.0.bytes {
             return Ok(());
         }
-        Err(exceeded(owner, self.0.bytes, "byte"))
-    }
-
-    /// Whether an error came from one of these checks.
-    pub fn is_exceeded_error(error: &Error) -> bool {
-        error.condition() == Some(ErrorCondition::QuotaExceeded)
+        Err(QuotaExcess { scope, unit: QuotaUnit::Bytes, limit: self.0.bytes }.into())
     }
 }
 
-/// The message has no usage, which the writer may not be allowed to read.
-fn exceeded((subject, name): (Subject, &dyn Display), limit: u64, unit: &str) -> Error {
-    let kind = if subject == Subject::Account { "account" } else { "container" };
-    let plural = if limit == 1 { "" } else { "s" };
-    let details = format!(
-        "{kind} {name} has a limit of {limit} {unit}{plural}; delete objects, abort \
-         open uploads, or have the quota raised"
-    );
-    error_condition::quota_exceeded(subject, &details)
+/// The text has no usage, which the writer may not be allowed to read.
+impl fmt::Display for QuotaExcess {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.scope {
+            QuotaScope::Bucket(name) => write!(f, "bucket {name}")?,
+            QuotaScope::Account(name) => write!(f, "account {name}")?,
+        }
+        let unit = if self.unit == QuotaUnit::Bytes { "byte" } else { "object" };
+        let plural = if self.limit == 1 { "" } else { "s" };
+        write!(
+            f,
+            " has a limit of {} {unit}{plural}; delete objects, abort open uploads, or have the \
+             quota raised",
+            self.limit
+        )
+    }
+}
+
+impl From<QuotaExcess> for Error {
+    fn from(excess: QuotaExcess) -> Self {
+        let subject = match excess.scope {
+            QuotaScope::Bucket(_) => Subject::Container,
+            QuotaScope::Account(_) => Subject::Account,
+        };
+        // Release 0.5 recognizes the start of the message.
+        Self::new(ErrorKind::Exhausted, subject, format!("the write exceeds a quota: {excess}"))
+            .with_cause(ErrorCause::QuotaExceeded(Some(Box::new(excess))))
+    }
 }
 
 #[cfg(test)]
@@ -114,11 +163,12 @@ mod tests {
     #[test]
     fn a_rejected_upload_of_unknown_size_is_told_only_the_limit() {
         let quota = Quota(Usage { bytes: 100, objects: u64::MAX });
-        let check =
-            |used, freed| quota.check_unknown_size((Subject::Account, &"acme"), used, freed);
+        let scope = QuotaScope::Account("acme".parse().unwrap());
+        let check = |used, freed| quota.check_unknown_size(scope.clone(), used, freed);
         assert!(check(130, 30).is_ok());
         let error = check(130, 29).unwrap_err();
-        assert!(Quota::is_exceeded_error(&error));
+        let excess = QuotaExcess { scope, unit: QuotaUnit::Bytes, limit: 100 };
+        assert!(error.is(ErrorCause::QuotaExceeded(Some(Box::new(excess)))));
         let text = error.to_string();
         assert!(text.contains("account acme has a limit of 100 bytes; "), "{text}");
     }

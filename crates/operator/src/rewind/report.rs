@@ -242,7 +242,7 @@ pub(super) fn warnings(container: &Container, to: u64) -> Vec<String> {
             container.lock.is_some_and(|lock| lock.default.is_some()),
             "the bucket's default retention locks the restored versions",
         ),
-        (container.quota.is_some(), "the bucket's quota counts the restored versions"),
+        (container.byte_limit().is_some(), "the bucket's quota counts the restored versions"),
     ];
     all.iter().filter(|(applies, _)| *applies).map(|(_, text)| (*text).to_owned()).collect()
 }

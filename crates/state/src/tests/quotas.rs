@@ -28,7 +28,8 @@ impl TestPartition {
     #[track_caller]
     fn assert_exceeds_quota(&mut self, command: impl Into<Command>, subject: Subject) {
         let error = self.expect_error(command);
-        assert!(Quota::is_exceeded_error(&error) && error.subject == subject, "{error:?}");
+        let has_figures = matches!(error.cause, Some(model::ErrorCause::QuotaExceeded(Some(_))));
+        assert!(has_figures && error.subject == subject, "{error:?}");
     }
 }
 

@@ -165,6 +165,6 @@ fn messages_show_nothing_that_only_a_read_would() {
     }
     let reason =
         Reason::ByteLimitExceeded { container: "c".parse().unwrap(), quota: 10, used: 8, size: 5 };
-    let expected = "bucket c has a quota of 10 bytes, and the write does not fit";
+    let expected = "the write exceeds a quota: bucket c has a limit of 10 bytes; ";
     assert!(reason.to_error().message.starts_with(expected));
 }

@@ -146,8 +146,10 @@ impl<'a> Planner<'a, '_> {
     }
 
     fn storage(&mut self, bucket: &'a DeclaredBucket, container: Option<&Container>) -> Result<()> {
-        if let Some(quota) = changed(bucket.quota, container.and_then(|container| container.quota))
-        {
+        // A declared quota belongs in the record, where only an admin can raise it.
+        let in_record = changed(bucket.quota, container.and_then(|container| container.quota));
+        let in_effect = changed(bucket.quota, container.and_then(Container::byte_limit));
+        if let Some(quota) = in_record.or(in_effect) {
             self.add(bucket, BucketChange::Quota(quota), &quota_text(quota));
         }
         let ([_, key], properties) =

@@ -29,7 +29,7 @@ impl Guard<'_> {
         let [_, key] = Quota::CONTAINER_PROPERTIES;
         let objects = limit(Some(&container.properties), key);
         let setting = |field| format!("`{field}` of bucket {}", bucket.name);
-        self.limit(&bucket.origin, &setting("quota"), &mut bucket.quota, container.quota);
+        self.limit(&bucket.origin, &setting("quota"), &mut bucket.quota, container.byte_limit());
         self.limit(&bucket.origin, &setting("max_objects"), &mut bucket.max_objects, objects);
         self.versioning(bucket, container);
         self.retention(bucket, container);

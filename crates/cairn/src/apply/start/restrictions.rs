@@ -237,7 +237,7 @@ fn bucket_parts(
     let container = observed.container.as_ref();
     let [_, key] = Quota::CONTAINER_PROPERTIES;
     let objects = limit(container.map(|container| &container.properties), key);
-    let quota = unless_higher(bucket.quota, container.and_then(|container| container.quota));
+    let quota = unless_higher(bucket.quota, container.and_then(|it| it.byte_limit()));
     let max_objects = unless_higher(bucket.max_objects, objects);
     let mut parts = vec![
         DeclaredBucket { removes_public_read: bucket.removes_public_read, ..bare() },

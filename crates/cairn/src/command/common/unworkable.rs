@@ -3,9 +3,7 @@
 
 use crate::output::Output;
 use client::{Client, Error};
-use model::{
-    Account, AccountName, BucketUsage, Container, ContainerName, PolicyName, Quota, Usage,
-};
+use model::{Account, AccountName, Container, ContainerName, PolicyName, Quota, Usage};
 
 /// Warns if a policy cannot be written; `None` is the default policy. `effect` says what fails.
 pub async fn warn_of_policy(
@@ -76,13 +74,7 @@ pub async fn warn_of_account_quota(client: &Client, name: &AccountName, output: 
 
 /// The warning for a bucket whose quota leaves no room.
 pub fn full_bucket(container: &Container) -> Option<String> {
-    let usage = BucketUsage::of(container);
-    let used = Usage { bytes: usage.sizes.total_bytes(), objects: container.live_objects };
-    let limit = Usage {
-        bytes: usage.quota_bytes.unwrap_or(u64::MAX),
-        objects: usage.quota_objects.unwrap_or(u64::MAX),
-    };
-    let reached = diagnosis::reached_quota(used, Quota(limit))?;
+    let reached = diagnosis::reached_quota(container.usage(), container.limits()?)?;
     Some(format!("uploads will fail, because bucket {} {reached}", container.name))
 }
 

@@ -24,6 +24,11 @@ impl SwiftCaller {
         matches!(self, Self::User(user) if user.is_reseller())
     }
 
+    /// Whether the caller is a user of an account.
+    pub fn is_of(&self, account: &model::AccountName) -> bool {
+        self.user().is_some_and(|user| user.name.account() == Some(account))
+    }
+
     /// The user, if the caller has a token.
     pub fn user(&self) -> Option<&AuthenticatedUser> {
         match self {

@@ -12,7 +12,7 @@ use crate::{
     swift::{
         access::action::SwiftAction,
         audit_lines,
-        bulk::report::{self, BulkReport, status_line},
+        bulk::report::{self, BulkReport},
         call::SwiftCall,
         container,
         error::{SwiftError, SwiftResult},
@@ -186,7 +186,7 @@ impl<'a> BulkDeleter<'a> {
             let decoded = match unescape(&name) {
                 Ok(decoded) => decoded,
                 Err(error) => {
-                    self.record_failure(&name, SwiftError::from(error).status);
+                    self.record_failure(&name, &error.into());
                     continue;
                 }
             };
@@ -210,7 +210,7 @@ impl<'a> BulkDeleter<'a> {
                     .await;
                 }
                 Ok((container, None)) => containers.push((decoded, container)),
-                Err(failure) => self.record_failure(&decoded, failure.status),
+                Err(failure) => self.record_failure(&decoded, &failure),
             }
         }
         self.flush().await;
@@ -247,8 +247,9 @@ impl<'a> BulkDeleter<'a> {
     }
 
     /// Records a failed deletion with its status.
-    pub fn record_failure(&mut self, path: &str, status: StatusCode) {
-        self.record_failure_reason(path, &status_line(status));
+    pub fn record_failure(&mut self, path: &str, error: &SwiftError) {
+        self.record_failure_reason(path, &error.report_entry());
+        let status = error.status;
         if status.is_server_error() {
             self.worst_status = StatusCode::BAD_GATEWAY;
         }
@@ -273,7 +274,7 @@ impl<'a> BulkDeleter<'a> {
         let mut outage = None;
         for (path, (object, which)) in objects {
             if let Some(status) = outage {
-                self.record_failure(&path, status);
+                self.record_failure(&path, &SwiftError::new(status));
                 continue;
             }
             let address = VersionAddress { account, container, object: &object, which };
@@ -330,7 +331,7 @@ impl<'a> BulkDeleter<'a> {
         match outcome {
             Ok(()) => self.deleted += 1,
             Err(error) if error.status == StatusCode::NOT_FOUND => self.not_found += 1,
-            Err(error) => self.record_failure(path, error.status),
+            Err(error) => self.record_failure(path, &error),
         }
     }
 

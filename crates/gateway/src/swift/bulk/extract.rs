@@ -10,7 +10,7 @@ use crate::{
         access::action::SwiftAction,
         audit_lines,
         bulk::{
-            report::{self, BulkReport, status_line},
+            report::{self, BulkReport},
             tar::{TarFile, TarReader, TarStream},
         },
         call::SwiftCall,
@@ -131,7 +131,7 @@ impl<'a> ArchiveExtractor<'a> {
             Ok(()) => self.created_objects += 1,
             Err(error) => {
                 audit_lines::close_with(&self.call.gateway, error.status, None);
-                self.errors.push((escape(&path), status_line(error.status)));
+                self.errors.push((escape(&path), error.report_entry()));
                 if error.status == StatusCode::UNAUTHORIZED {
                     return Err(error);
                 }

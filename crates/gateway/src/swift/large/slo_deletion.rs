@@ -115,9 +115,7 @@ impl ManifestDeletion {
                             Ok(full_name) => {
                                 deleter.queue_object(&entry.name, full_name, Which::Current).await
                             }
-                            Err(error) => {
-                                deleter.record_failure(&entry.name, SwiftError::from(error).status)
-                            }
+                            Err(error) => deleter.record_failure(&entry.name, &error.into()),
                         }
                     }
                     deleter.queue_object(&path, self.full_name, self.which).await;
@@ -126,7 +124,7 @@ impl ManifestDeletion {
                 Err(failure) if failure.status == StatusCode::BAD_REQUEST => {
                     deleter.record_failure_reason(&path, &failure.text());
                 }
-                Err(failure) => deleter.record_failure(&path, failure.status),
+                Err(failure) => deleter.record_failure(&path, &failure),
             }
         }
         .boxed()

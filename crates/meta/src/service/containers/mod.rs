@@ -12,6 +12,7 @@ pub(crate) mod accounts;
 mod bucket_names;
 pub(crate) mod buckets;
 pub(crate) mod bulk;
+mod byte_quota;
 mod events;
 pub(crate) mod jobs;
 mod key_creation;
@@ -28,7 +29,7 @@ use super::{
         properties::{self, PropertyOwner},
         rights::Creator,
     },
-    objects::archive::{changes_only_setter, check_setter_stays},
+    objects::archive::{Writer, changes_only_setter, check_setter_stays},
     parse_container, property_changes_from, unexpected_result,
 };
 use crate::consensus::partition::{Partition, RequestError};
@@ -287,6 +288,7 @@ impl Services {
         message: v1::UpdateContainerRequest,
         highest_right: Right,
         setter: Option<UserName>,
+        writer: Writer,
     ) -> Result<v1::Empty, RequestError> {
         let (_, name, id) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&id)?;
@@ -318,14 +320,15 @@ impl Services {
         if let Some(policy) = &policy {
             self.check_replica_policy(&id, policy.as_ref()).await?;
         }
-        let command = Command::UpdateContainer(UpdateContainer {
+        let mut update = UpdateContainer {
             container: id,
             properties,
             policy,
             versioning: message.versioning.map(versioning_from).transpose()?,
             quota: message.quota.map(|bytes| (bytes != 0).then_some(bytes)),
-        });
-        self.propose(partition, &message.request_id, command).await?;
+        };
+        byte_quota::change_both(partition, &mut update, writer).await?;
+        self.propose(partition, &message.request_id, Command::UpdateContainer(update)).await?;
         Ok(v1::Empty {})
     }
 

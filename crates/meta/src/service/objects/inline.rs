@@ -12,11 +12,7 @@ pub(super) mod age;
 pub(super) mod intake;
 
 use super::archive::Writer;
-use super::{
-    commit::commit_response,
-    prepare::{check_frozen, check_quota},
-    quota::counted_size,
-};
+use super::{commit::commit_response, prepare::check_frozen, quota::counted_size};
 use crate::{
     consensus::partition::{Partition, RequestError},
     node::backlog::BacklogGuard,
@@ -192,7 +188,7 @@ impl Services {
             return Ok(());
         }
         // Look up the version that the object replaces only if the object does not fit beside it.
-        if check_quota(container, 0, object.size).is_ok() {
+        if container.check_room(object.size, 0).is_ok() {
             return Ok(());
         }
         let name = object.object.parse()?;
@@ -200,7 +196,7 @@ impl Services {
         let encryption =
             object.protection.as_ref().and_then(|protection| protection.encryption.clone());
         let is_authenticated = cipher::is_authenticated(encryption.map(Into::into).as_ref());
-        Ok(check_quota(container, freed, counted_size(object.size, is_authenticated))?)
+        Ok(container.check_room(counted_size(object.size, is_authenticated), freed)?)
     }
 
     pub(super) fn decline(

@@ -14,7 +14,7 @@ use crate::{
 use model::{
     AccountName, BlobId, Class, ClusterMap, ContainerId, Error, ErrorKind, Goals, JobId, Method,
     ObjectName, Policy, PolicyName, ReplicaRefusal, Subject, VolumeId, WriteId,
-    error_condition::volumes_stay_down,
+    rejection::volumes_stay_down,
 };
 use placement::Placement;
 use proto::v1;
@@ -368,27 +368,6 @@ fn check_session(
         return Err(ReplicaRefusal::ReadOnly.error(&container.name).into());
     }
     Ok(())
-}
-
-/// Rejects a write of `size` bytes that replaces `freed` bytes, if it would exceed `container.quota`.
-pub(crate) fn check_quota(
-    container: &model::Container,
-    freed: u64,
-    size: u64,
-) -> Result<(), Error> {
-    let used = container.bytes.saturating_add(container.uploading);
-    let used_by_others = used.saturating_sub(freed);
-    match container.quota {
-        Some(quota) if used_by_others.saturating_add(size) > quota => Err(Error::new(
-            ErrorKind::Exhausted,
-            Subject::Container,
-            format!(
-                "the write would exceed the quota of bucket {}/{}, which is {quota} bytes",
-                container.account, container.name
-            ),
-        )),
-        _ => Ok(()),
-    }
 }
 
 pub(crate) fn all_volumes(placement: &Placement) -> impl Iterator<Item = VolumeId> + '_ {

@@ -9,7 +9,7 @@ use crate::{
     service::{Services, auth::rights::RequestChecks},
 };
 use kvstore::Read;
-use model::{AccountName, Container, ErrorKind, ObjectName, Quota, Subject, UploadId, Usage};
+use model::{AccountName, Container, ErrorKind, ObjectName, Quota, QuotaScope, UploadId, Usage};
 use proto::v1;
 use state::{Command, CommandResponse, Date, Failure, WithinQuota, read};
 use tokio::time::Instant;
@@ -96,17 +96,13 @@ impl Services {
         message: &v1::PrepareRequest,
         quota_account: Option<AccountName>,
     ) -> Result<Option<u64>, RequestError> {
-        // A container has two kinds of quota: `container.quota`, and Swift's in its properties. Swift's and the
-        // account's are checked only in an upload's first call, because later calls do not specify the object that it
-        // replaces.
-        let is_first_call = message.blob.is_empty();
-        let mut container_quota = None;
-        let mut account = None;
-        if is_first_call {
-            container_quota = Quota::of(&container.properties, Quota::CONTAINER_PROPERTIES);
-            account = self.limited_account(quota_account).await?;
+        // Only an upload's first call specifies the object that it replaces.
+        if !message.blob.is_empty() {
+            return Ok(None);
         }
-        if container.quota.is_none() && container_quota.is_none() && account.is_none() {
+        let container_quota = container.limits();
+        let account = self.limited_account(quota_account).await?;
+        if container_quota.is_none() && account.is_none() {
             return Ok(None);
         }
         let (freed, is_new) = replaced_usage(view, container, message, self.node.date())?;
@@ -114,26 +110,22 @@ impl Services {
         let counts_clear_size = message.encrypted && message.part_of.is_none();
         let bytes = counted_size(message.size.unwrap_or(0), counts_clear_size);
         let added = Usage { bytes, objects: is_new.into() };
-        super::prepare::check_quota(container, freed, added.bytes)?;
-        let check = |quota: Quota, subject, name: &dyn std::fmt::Display, used: Usage| {
+        let check = |quota: Quota, scope: QuotaScope, used: Usage| {
             if message.size.is_none() {
-                quota.check_unknown_size((subject, name), used.bytes, freed)?;
+                quota.check_unknown_size(scope.clone(), used.bytes, freed)?;
             }
             let after = used - Usage { bytes: freed, objects: 0 } + added;
             let room = quota.0.bytes.max(used.bytes).saturating_sub(after.bytes);
-            quota.check((subject, name), used, after).map(|()| room)
+            quota.check(scope, used, after).map(|()| room)
         };
-        let used_bytes = container.bytes.saturating_add(container.uploading);
-        let bytes_after = used_bytes.saturating_sub(freed).saturating_add(added.bytes);
-        let mut room = container.quota.map_or(u64::MAX, |limit| limit.saturating_sub(bytes_after));
+        let mut room = u64::MAX;
         if let Some(quota) = container_quota {
-            let used = Usage { bytes: used_bytes, objects: container.live_objects };
-            room = room.min(check(quota, Subject::Container, &container.name, used)?);
+            room = check(quota, QuotaScope::Bucket(container.name.clone()), container.usage())?;
         }
         if let Some(account) = account {
             let check_account = |state: QuotaState| match state.quota {
                 Some(quota) => {
-                    check(quota, Subject::Account, &account, state.here + state.elsewhere)
+                    check(quota, QuotaScope::Account(account.clone()), state.here + state.elsewhere)
                 }
                 None => Ok(u64::MAX),
             };
@@ -146,7 +138,7 @@ impl Services {
             room = room.min(check_account(state)?);
         }
         let step = room.clamp(MIN_CHECK_STEP, MAX_CHECK_STEP).next_multiple_of(MIN_CHECK_STEP);
-        Ok(is_first_call.then_some(message.size.unwrap_or(0).saturating_add(step)))
+        Ok(Some(message.size.unwrap_or(0).saturating_add(step)))
     }
 }
 

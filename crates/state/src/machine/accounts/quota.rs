@@ -17,7 +17,7 @@ use crate::{
     machine::ApplyContext,
     reason::Reason,
 };
-use model::{AccountName, ContainerId, Quota, Subject, Usage};
+use model::{AccountName, ContainerId, Quota, QuotaScope, Usage};
 use std::collections::BTreeMap;
 
 /// Runs after every command: adds the changes of containers to the usage of their accounts, and rejects a write that
@@ -80,7 +80,7 @@ fn check_container_quota(
     let key = properties::container_key(&ContainerId::of(account, name));
     let properties = properties::read(&cx.txn, &key)?;
     let Some(quota) = Quota::of(&properties, Quota::CONTAINER_PROPERTIES) else { return Ok(()) };
-    if quota.check((Subject::Container, name), before, after).is_err() {
+    if quota.check(QuotaScope::Bucket(name.clone()), before, after).is_err() {
         let container = name.clone();
         return Err(Reason::ContainerQuotaExceeded { container, quota, before, after }.into());
     }
@@ -97,7 +97,7 @@ fn check_account_quota(
     let quota = within.quota;
     let before = local_before + within.elsewhere;
     let after = local_after + within.elsewhere;
-    if quota.check((Subject::Account, account), before, after).is_err() {
+    if quota.check(QuotaScope::Account(account.clone()), before, after).is_err() {
         let account = account.clone();
         return Err(Reason::AccountQuotaExceeded { account, quota, before, after });
     }

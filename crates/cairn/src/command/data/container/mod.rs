@@ -22,8 +22,8 @@ use crate::{
 };
 use client::Client;
 use model::{
-    AccountName, BucketUsage, Container, ContainerLock, ContainerName, Frozen, PolicyName,
-    Properties, Versioning,
+    AccountName, Container, ContainerLock, ContainerName, Frozen, PolicyName, Properties,
+    Versioning,
 };
 use public::Publicity;
 use serde::Serialize;
@@ -58,9 +58,6 @@ struct ContainerView<'a> {
     /// Null if the caller cannot read the settings.
     public: Option<Publicity>,
     quota: Option<u64>,
-    /// The lower of `quota` and the limit in the properties.
-    #[serde(skip)]
-    effective_quota: Option<u64>,
     /// Bytes in the parts of incomplete multipart uploads. The quota counts them.
     uploading: u64,
     objects: u64,
@@ -254,8 +251,7 @@ impl<'a> ContainerView<'a> {
             lock: container.lock,
             encryption,
             public: None,
-            quota: container.quota,
-            effective_quota: BucketUsage::of(container).quota_bytes,
+            quota: container.byte_limit(),
             uploading: container.uploading,
             objects: container.objects,
             bytes: container.bytes,
@@ -277,7 +273,7 @@ impl<'a> ContainerView<'a> {
 
     fn text(&self) -> String {
         let policy = self.policy.map_or("(the cluster's default)", PolicyName::as_str);
-        let quota = self.effective_quota.map_or("none".to_owned(), words::format_bytes);
+        let quota = self.quota.map_or("none".to_owned(), words::format_bytes);
         let versioning = match self.keep_newest {
             Some(versions) => format!("the newest {versions}"),
             None if self.paused => "paused".to_owned(),

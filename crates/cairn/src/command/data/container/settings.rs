@@ -112,7 +112,7 @@ pub async fn create(
             let existing = client.show_container(account, container).await?;
             let has_all = policy.as_ref().is_none_or(|name| existing.policy.as_ref() == Some(name))
                 && versioning.is_none_or(|mode| existing.versioning == mode)
-                && quota.is_none_or(|bytes| existing.quota.unwrap_or(0) == bytes)
+                && quota.is_none_or(|bytes| existing.byte_limit().unwrap_or(0) == bytes)
                 && properties
                     .iter()
                     .all(|(key, value)| existing.properties.get(key) == Some(value));
