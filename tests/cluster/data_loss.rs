@@ -54,7 +54,9 @@ fn assert_degraded_but_readable(
     let number = u64::from(read_volume_id(volume).0);
     assert!(failures.iter().any(|f| f["volume"] == number), "{stored}");
     let locate = ["object", "locate", "c", object, "--check", "--json"];
-    let located = cluster.store.cli(&locate).json();
+    let checked = cluster.store.cli(&locate);
+    assert_eq!(checked.code, Some(1), "a dropped chunk fails the check: {}", checked.stderr);
+    let located: Value = serde_json::from_slice(&checked.stdout).unwrap();
     let chunks = located["chunks"].as_array().unwrap();
     // On a busy machine, a slow source ends a metachunk early, so there may be several metachunks.
     let dropped = chunks.iter().filter(|c| c["volume"].is_null()).count();

@@ -59,18 +59,18 @@ fn server_keeps_its_objects_over_a_restart_and_the_loss_of_two_volumes() {
     let out = store.cli(&["object", "get", "stones", "a/b", "-", "--range", "65530-300000"]).ok();
     assert!(out.stdout == bytes[65530..=300_000]);
 
-    let located = store.cli(&["object", "locate", "stones", "a/b", "--check", "--json"]).json();
+    let checked = store.cli(&["object", "locate", "stones", "a/b", "--check", "--json"]);
+    let located: serde_json::Value = serde_json::from_slice(&checked.stdout).unwrap();
     let chunks = located["chunks"].as_array().unwrap();
     assert_eq!(chunks.len(), 6);
     for chunk in chunks {
         let volume = chunk["volume"].as_u64().unwrap() as u32;
         let state = if lost.contains(&volume) { "missing" } else { "whole" };
         assert_eq!(chunk["state"], state, "{chunk}");
-        assert_eq!(chunk["data_read"], false, "{chunk}");
+        assert_eq!(chunk["data_read"], state == "whole", "{chunk}");
     }
-    let text = store.cli(&["object", "locate", "stones", "a/b", "--check"]).ok().stdout;
-    let text = String::from_utf8(text).unwrap();
-    assert!(text.contains("present") && !text.contains("whole"), "{text}");
+    let checked = store.cli(&["object", "locate", "stones", "a/b", "--check"]);
+    checked.assert_error(1, &["2 of 6 chunks", "cairn object repair"]);
     assert_eq!(server.stop().code(), Some(0));
 }
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from support.console import ConsoleSession, confirm, submit
+from support.console import ConsoleSession, confirm, hidden_fields, submit
 from support.store import Store, raises_s3_error
 from support.waiting import eventually
 
@@ -89,6 +89,22 @@ def test_locking_volumes_leaves_enough_for_uploads(own_store):
     assert "needs 5 writable volumes" in refused(operator.post("volume?volume=2&do=lock"))
     assert "uploads will fail" in notes(own_store, "volume", "lock", "2")
     own_store.cairn("volume", "unlock", 1, 2)
+
+
+def test_too_little_redundancy_needs_a_confirmation(own_store):
+    own_store.cairn("bucket", "create", "scratch")
+    operator = ConsoleSession(own_store, None, "scratch")
+    operator.params["account"] = "default"
+    for page, fields in [("settings", {"do": "storage", "storage": "SINGLE"}),
+                         ("policy", {"do": "default", "name": "SINGLE"})]:
+        question = operator.post(page, fields)
+        assert "one lost disk loses objects" in question.text
+        assert own_store.json("cluster", "status")["default_policy"] == "EC42"
+        assert operator.post(f"{page}?sure=yes", hidden_fields(question)).status_code == 303
+    own_store.cairn("volume", "lock", 1)
+    assert "only 5 take data" in operator.post("policy", {"do": "default", "name": "EC42"}).text
+    own_store.cairn("volume", "unlock", 1)
+    assert operator.post("policy?sure=yes", {"do": "default", "name": "EC42"}).status_code == 303
 
 
 def test_a_quota_without_room_needs_a_confirmation(store, main, bucket, browser):

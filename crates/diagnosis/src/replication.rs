@@ -16,7 +16,7 @@ const MAX_OVERDUE: u64 = 45 * SECOND;
 pub struct ReplicationReport {
     /// `REMOTE/BUCKET`.
     pub target: String,
-    /// `paused`, `failing`, `starting`, `comparing`, `behind` or `current`; the first that applies.
+    /// `paused`, `failing`, `starting`, `comparing`, `behind`, `fenced` or `current`; the first that applies.
     pub state: &'static str,
     /// How long the target has lacked something.
     pub lag_seconds: u64,
@@ -27,17 +27,18 @@ pub struct ReplicationReport {
 impl ReplicationReport {
     /// Evaluates a status.
     pub fn new(status: &ReplicationStatus) -> Self {
+        // An idle job becomes due with its first change.
+        let due = status.due.map(|due| due.max(status.behind_since.unwrap_or(0)));
+        let is_overdue = due.is_some_and(|due| status.time.saturating_sub(due) > MAX_OVERDUE);
         let state = match status {
             _ if status.paused.is_some() || status.worker_paused => "paused",
             _ if status.error.is_some() || status.failed > 0 => "failing",
             _ if status.peer.is_none() || status.connected.is_none() => "starting",
             _ if status.complete_up_to.is_none() && status.comparison.is_some() => "comparing",
-            _ if status.complete_up_to.is_none() || status.queued > 0 => "behind",
+            _ if status.complete_up_to.is_none() || status.queued > 0 || is_overdue => "behind",
+            _ if status.fenced => "fenced",
             _ => "current",
         };
-        // An idle job becomes due with its first change.
-        let due = status.due.map(|due| due.max(status.behind_since.unwrap_or(0)));
-        let is_overdue = due.is_some_and(|due| status.time.saturating_sub(due) > MAX_OVERDUE);
         let mut notes: Vec<_> = replication_warnings(status).iter().map(Finding::note).collect();
         if status.worker_paused {
             notes.insert(0, text::worker_paused());
@@ -99,6 +100,8 @@ mod tests {
     fn only_a_complete_target_is_current() {
         let state = |change: fn(&mut ReplicationStatus)| describe(change).0;
         assert_eq!(state(|_| {}), "current");
+        assert_eq!(state(|s| s.due = Some(0)), "behind");
+        assert_eq!(state(|s| s.fenced = true), "fenced");
         assert_eq!(state(|s| s.peer = None), "starting");
         assert_eq!(state(|s| s.connected = None), "starting");
         assert_eq!(state(|s| s.complete_up_to = None), "behind");

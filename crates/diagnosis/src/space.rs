@@ -78,6 +78,11 @@ pub fn forecast(
     Some(forecast)
 }
 
+/// The bytes that a chunk server leaves free by default. Heartbeats do not report a configured reserve.
+pub(crate) fn default_reserve(volume: &Volume) -> u64 {
+    (volume.capacity / 100).clamp(64 << 20, 4 << 30)
+}
+
 /// The space that uploads can fill. Each chunk of a metachunk needs another volume, so one large disk does not help a
 /// wide code.
 fn writable_bytes(map: &ClusterMap, repair_reserve_percent: u8) -> Option<u64> {
@@ -87,8 +92,7 @@ fn writable_bytes(map: &ClusterMap, repair_reserve_percent: u8) -> Option<u64> {
     let reserves_for_repairs = in_use.count() > width;
     let mut rooms = Vec::new();
     for volume in pool.iter().filter(|volume| is_counted(volume)) {
-        // The default reserve of a chunk server. Heartbeats do not report a configured one.
-        let mut reserve = (volume.capacity / 100).clamp(64 << 20, 4 << 30);
+        let mut reserve = default_reserve(volume);
         if reserves_for_repairs && !volume.is_remote() {
             reserve = reserve.max(volume.capacity / 100 * u64::from(repair_reserve_percent));
         }
@@ -105,11 +109,20 @@ fn writable_bytes(map: &ClusterMap, repair_reserve_percent: u8) -> Option<u64> {
     (0..width).map(limit).min()
 }
 
-/// One sentence on when the store is full.
-pub fn forecast_text(forecast: Option<&SpaceForecast>) -> String {
+/// When the store is full, and which volumes that leaves out.
+pub fn forecast_text(forecast: Option<&SpaceForecast>, map: &ClusterMap) -> String {
     let Some(forecast) = forecast else {
         return "There is no forecast yet: it needs ten minutes of history.".to_owned();
     };
+    let count = |volumes: &[Volume]| volumes.iter().filter(|volume| is_counted(volume)).count();
+    let mut text = growth_text(forecast);
+    if count(&map.pool_of(&map.default_policy)) < count(&map.volumes) {
+        text += " This counts only the volumes of the default policy's class.";
+    }
+    text
+}
+
+fn growth_text(forecast: &SpaceForecast) -> String {
     let period = format_duration(forecast.observed_seconds);
     let days = match forecast.full_in_seconds {
         None => return format!("The store has not grown in the last {period}."),

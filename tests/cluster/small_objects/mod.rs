@@ -38,7 +38,9 @@ fn crash_and_restart(scene: &Scene, cluster: &mut TestCluster, settings: &str) {
 
 #[track_caller]
 fn locate(store: &Store, object: &str) -> Value {
-    store.cli(&["object", "locate", "c", object, "--check", "--json"]).json()
+    // The check fails if a merge deletes the pack meanwhile.
+    let checked = store.cli(&["object", "locate", "c", object, "--check", "--json"]);
+    serde_json::from_slice(&checked.stdout).expect(&checked.stderr)
 }
 
 /// Objects of one size in container `c`, named by their numbers.

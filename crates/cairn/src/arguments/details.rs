@@ -17,7 +17,8 @@ const DETAILS: &[(&[&str], &str)] = &[
     (
         &["cairn replication status"],
         "A job is `starting` while it connects, and `comparing` while it finds what the target lacks. It is \
-         `behind` if objects are queued, and `current` if none are. A `failing` job retries the target or \
+         `behind` if objects are queued or no gateway runs it, `fenced` if the other site takes the writes, \
+         and else `current`. A `failing` job retries the target or \
          some objects, and a `paused` job waits for your decision. A replica is `waiting` until its source's \
          first contact, and then `receiving`.",
     ),

@@ -313,7 +313,7 @@ pub struct TypedVersion<'a> {
 pub struct LocateArgs {
     #[command(flatten)]
     pub object: ObjectArgs,
-    /// Check with the chunk servers that each chunk exists
+    /// Have the chunk servers verify each chunk, and fail unless all are intact
     #[arg(long)]
     pub check: bool,
     /// Like --check, and also show the footer of each chunk that is not part of a pack

@@ -30,11 +30,12 @@ pub async fn run(command: ReadyCommand, output: Output) -> anyhow::Result<()> {
     // A server that is starting may not have moved its port yet.
     let current_address = || given.clone().unwrap_or_else(default_address);
     let wait = command.wait.map(|span| span.0).unwrap_or_default();
-    let request = async || Ok(check(&current_address()).await.err());
-    let failure = waiting::poll(wait, output, request, Clone::clone).await?;
+    let request = async || Ok(check(&current_address()).await);
+    let result = waiting::poll(wait, output, request, |result| result.clone().err()).await?;
     let address = &current_address();
-    if let Some(reason) = failure {
-        anyhow::bail!("{address} is not ready: {reason}");
+    let body = result.map_err(|reason| anyhow::anyhow!("{address} is not ready: {reason}"))?;
+    for warning in body.lines().filter_map(|line| line.strip_prefix("warning: ")) {
+        output.warning(&printable(warning));
     }
     Ok(output.show(&ReadyView { ready: true, address }, |_| format!("{address} is ready"))?)
 }
@@ -72,11 +73,12 @@ fn parse_address(text: &str) -> anyhow::Result<String> {
     }
 }
 
-async fn check(address: &str) -> Result<(), String> {
+/// The response of a ready daemon, or why it is not ready.
+async fn check(address: &str) -> Result<String, String> {
     let response = tokio::time::timeout(TIMEOUT, readiness::fetch(address)).await;
     let response = response.map_err(|_| format!("no response within {TIMEOUT:?}"))?;
     match response.map_err(|error| format!("{error}; check that the daemon runs there"))? {
-        Some(Readiness::Ready(_)) => Ok(()),
+        Some(Readiness::Ready(body)) => Ok(body),
         Some(Readiness::NotReady(reason)) => Err(printable(&reason)),
         _ => Err("this port has no readiness check; use the --listen address of a server, or the \
                   --admin-listen address of a gateway"

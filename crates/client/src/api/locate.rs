@@ -2,11 +2,12 @@
 
 use crate::{
     Client, Error,
+    api::repair::RepairObject,
     builder::{awaitable, names_revision},
     read::{
         locate::{LocateMode, LocatedRevision, locate_revision},
         parts::{LocatedParts, PartPager},
-        small::metachunk_ranges,
+        small::{metachunk_ranges, verified_state},
         version::report_states,
     },
     rpc::{
@@ -37,6 +38,7 @@ impl Client {
         PlaceOfObject {
             locate: self.locate_object(account, container, object),
             which: Which::Current,
+            verifies: false,
         }
     }
 
@@ -98,6 +100,9 @@ pub struct LocatedChunk {
     pub volume: Option<VolumeRef>,
     /// The state reported by its chunk server, if requested.
     pub state: Option<ChunkState>,
+    /// Whether the state rests on a read of all the chunk's data, and not only of its footer.
+    #[serde(skip)]
+    pub is_verified: bool,
 }
 
 /// Locates an object when awaited.
@@ -133,6 +138,7 @@ pub struct Placed {
 pub struct PlaceOfObject {
     locate: LocateObject,
     which: Which,
+    verifies: bool,
 }
 
 awaitable!(PlaceOfObject => Placed);
@@ -145,6 +151,12 @@ impl PlaceOfObject {
         Self { locate: self.locate.ask_servers(ask), ..self }
     }
 
+    /// Like [`Self::ask_servers`], and the servers also read and verify each chunk, if the caller may repair the
+    /// object. [`LocatedChunk::is_verified`] tells whether they did.
+    pub fn verify(self, verifies: bool) -> Self {
+        Self { verifies, ..self.ask_servers(verifies) }
+    }
+
     async fn run(self) -> Result<Placed, Error> {
         let locate = self.locate;
         let mode =
@@ -152,7 +164,10 @@ impl PlaceOfObject {
         let located = locate_revision(&locate.handle, &locate.object, self.which, mode).await?;
         let clear_size = located.clear_size();
         let LocatedRevision { mut object, volumes, small: Some(small), .. } = located else {
-            let located = locate.list_own_chunks(located).await?;
+            let mut located = locate.list_own_chunks(located).await?;
+            if self.verifies {
+                Box::pin(locate.verify_chunks(&mut located)).await?;
+            }
             return Ok(Placed { small: None, waited: None, pack_method: None, located });
         };
         let mut chunks = Vec::new();
@@ -163,6 +178,7 @@ impl PlaceOfObject {
         }
         for chunk in &mut chunks {
             chunk.state = small.state(chunk.name.metachunk, chunk.name.position);
+            chunk.is_verified = chunk.state.as_ref().is_some_and(is_known);
         }
         object.entry.size = clear_size;
         Ok(Placed {
@@ -212,6 +228,31 @@ impl LocateObject {
         Ok(Located { object, chunks })
     }
 
+    /// Has the servers verify the chunks that are present.
+    async fn verify_chunks(&self, located: &mut Located) -> Result<(), Error> {
+        let repair = RepairObject::new(self.handle.clone(), self.object.clone());
+        let verified = match repair.verify_all(Some(located.object.entry.version)).await {
+            Err(Error::Denied(_)) => return Ok(()),
+            response => response?.verified,
+        };
+        let mut results = BTreeMap::new();
+        for chunk in &verified {
+            results.insert((&chunk.blob[..], chunk.metachunk, chunk.position), &chunk.state);
+        }
+        for chunk in &mut located.chunks {
+            let ChunkName { blob, metachunk, position, .. } = chunk.name;
+            let result = results.get(&(&blob.0[..], metachunk, position.into())).copied();
+            if let Some(Some(result)) = result
+                && let Some(present @ ChunkState::Present { .. }) = chunk.state.clone()
+            {
+                let state = verified_state(result.clone(), present);
+                chunk.is_verified = is_known(&state);
+                chunk.state = Some(state);
+            }
+        }
+        Ok(())
+    }
+
     async fn with_states(&self, mut chunks: Vec<LocatedChunk>) -> Vec<LocatedChunk> {
         if self.ask_servers {
             let inspect = |mut chunk: LocatedChunk| async move {
@@ -229,6 +270,10 @@ impl LocateObject {
         }
         chunks
     }
+}
+
+fn is_known(state: &ChunkState) -> bool {
+    !matches!(state, ChunkState::Unknown { .. })
 }
 
 /// Lists every position of every metachunk of consecutive extents, starting at the extent index `first`.
@@ -254,6 +299,7 @@ fn chunks_of_extent(
                 volume: volume
                     .map(|id| volumes.get(&id).cloned().unwrap_or(VolumeRef::unknown(id))),
                 state: None,
+                is_verified: false,
             });
         }
     }

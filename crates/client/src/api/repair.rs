@@ -58,8 +58,7 @@ impl Client {
         container: &ContainerName,
         object: &ObjectName,
     ) -> RepairObject {
-        let handle = self.handle(account, container);
-        RepairObject { handle, object: object.clone(), version: None, wait: Duration::ZERO }
+        RepairObject::new(self.handle(account, container), object.clone())
     }
 }
 
@@ -75,6 +74,10 @@ pub struct RepairObject {
 awaitable!(RepairObject => Repaired);
 
 impl RepairObject {
+    pub(super) fn new(handle: ContainerHandle, object: ObjectName) -> Self {
+        Self { handle, object, version: None, wait: Duration::ZERO }
+    }
+
     /// Selects the version. Defaults to the latest.
     pub fn version(mut self, version: Version) -> Self {
         self.version = Some(version);
@@ -106,22 +109,28 @@ impl RepairObject {
         Ok(repaired)
     }
 
-    /// Verifies all chunks.
     async fn check(&self, version: Option<Version>) -> Result<(Version, ChunkCheck), Error> {
-        let (mut version, mut from) = (version, Some(0));
-        let mut totals = ChunkCheck::default();
-        let mut checked_version = Version(0);
-        while let Some(first) = from {
-            let response = self.check_chunks(version, Some(first)).await?;
-            checked_version = Version(response.version);
+        let v1::CheckChunksResponse { version, whole, lost, unknown, .. } =
+            self.verify_all(version).await?;
+        Ok((Version(version), ChunkCheck { whole, lost, unknown }))
+    }
+
+    /// Verifies all chunks, and joins the pages of results.
+    pub(super) async fn verify_all(
+        &self,
+        version: Option<Version>,
+    ) -> Result<v1::CheckChunksResponse, Error> {
+        let mut all = self.check_chunks(version, Some(0)).await?;
+        while let Some(from) = all.next {
             // Later pages must refer to the same version as the first.
-            version = Some(checked_version);
-            totals.whole += response.whole;
-            totals.lost += response.lost;
-            totals.unknown += response.unknown;
-            from = response.next;
+            let page = self.check_chunks(Some(Version(all.version)), Some(from)).await?;
+            all.whole += page.whole;
+            all.lost += page.lost;
+            all.unknown += page.unknown;
+            all.verified.extend(page.verified);
+            all.next = page.next;
         }
-        Ok((checked_version, totals))
+        Ok(all)
     }
 
     #[doc(hidden)]

@@ -3,7 +3,7 @@
 use crate::{Error, rpc::chunk_servers::ChunkState};
 use bytes::Bytes;
 use model::{Extent, Hash, SmallPlace};
-use proto::v1::{self, pack_chunk::State};
+use proto::v1::{self, verified_chunk::State};
 use std::{ops::Range, time::Duration};
 use stripe::StripeGeometry;
 
@@ -16,7 +16,7 @@ pub(crate) struct SmallLocation {
     /// The inline data, not verified yet.
     pub(super) inline_data: Option<Bytes>,
     pub(super) pack: Option<Extent>,
-    verified_chunks: Vec<v1::PackChunk>,
+    verified_chunks: Vec<v1::VerifiedChunk>,
 }
 
 impl SmallLocation {
@@ -41,18 +41,23 @@ impl SmallLocation {
             self.verified_chunks.iter().find(|chunk| (chunk.metachunk, chunk.position) == key)?;
         let length = pack.metachunks.get(metachunk as usize)?.length;
         let bytes = StripeGeometry::new(pack.method).body_bytes(length);
-        Some(match chunk.state.clone()? {
-            State::Whole(_) => ChunkState::Present { bytes, footer: None },
-            State::Missing(_) => ChunkState::Missing,
-            State::Damaged(reason) => ChunkState::Damaged { reason },
-            State::Unknown(reason) => ChunkState::Unknown { reason },
-        })
+        Some(verified_state(chunk.state.clone()?, ChunkState::Present { bytes, footer: None }))
     }
 
     /// Returns the pack's chunk map, and the object's byte range in the pack. `size` is the object's size.
     pub(crate) fn pack_range(&self, size: u64) -> Option<(&Extent, Range<u64>)> {
         let SmallPlace::Packed { offset, .. } = self.place else { return None };
         Some((self.pack.as_ref()?, offset..offset.saturating_add(size)))
+    }
+}
+
+/// The state of a verified chunk, which is `present` if the chunk is intact.
+pub(crate) fn verified_state(result: State, present: ChunkState) -> ChunkState {
+    match result {
+        State::Whole(_) => present,
+        State::Missing(_) => ChunkState::Missing,
+        State::Damaged(reason) => ChunkState::Damaged { reason },
+        State::Unknown(reason) => ChunkState::Unknown { reason },
     }
 }
 

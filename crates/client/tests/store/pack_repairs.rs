@@ -3,7 +3,7 @@
 use crate::cluster::{StoreFixture, object, stones, test_data, within};
 use cairn_client::{InContainer, admin::LocatedChunk};
 use operator::ClientExt;
-use proto::v1::{self, metadata_client::MetadataClient, pack_chunk::State};
+use proto::v1::{self, metadata_client::MetadataClient, verified_chunk::State};
 use std::time::Duration;
 
 /// Two objects of this size fill a metachunk of the policy `EC`.

@@ -7,7 +7,7 @@ use crate::{
     links::Folder,
     markup::{Markup, name, prose},
     navigation::Section,
-    pages::components::FactList,
+    pages::{components::FactList, confirm},
     reply::{self, HandlerResult},
     request::UserRequest,
 };
@@ -194,6 +194,11 @@ pub async fn set_policy(request: &UserRequest) -> HandlerResult {
     // The metadata nodes reject a user who is no operator, and write the audit line.
     if request.may(Right::Cluster) {
         check_usable(&map, &goals, &policy, is_new).at(if is_new { "data" } else { "name" })?;
+        if !confirm::is_confirmed(request)
+            && let Some(question) = confirm::for_storage_policy(&map, &policy)
+        {
+            return confirm::ask_for_cluster(request, "policy", question);
+        }
     }
     cluster.set_policy(policy, !is_new).await?;
     request.state.health_cache.invalidate().await;

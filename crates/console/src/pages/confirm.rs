@@ -1,10 +1,10 @@
-//! The question before a bucket's setting deletes, publishes or locks objects, or stops uploads, and the counts in it.
+//! The question before a setting deletes, publishes, locks or endangers objects, or stops uploads, and the counts in it.
 
 use crate::{
     bucket::UserBucket,
     failure::Result,
     format::format_count,
-    links::Folder,
+    links::{Folder, link},
     markup::Markup,
     navigation::Section,
     pages::components::crumbs,
@@ -17,7 +17,7 @@ use client::{
     types::{AuthoredEntry, VersionId},
 };
 use gateway::{objects::cluster_access::ClusterAccess, public_apis};
-use model::{Quota, Sizes, Usage};
+use model::{ClusterMap, Quota};
 use s3::{access::Policy, settings::BucketSettings};
 
 /// A count reads at most this many pages of versions, and then says "at least".
@@ -61,6 +61,18 @@ pub fn ask(request: &UserRequest, folder: &Folder, question: Question) -> Handle
         question,
     };
     reply::page(Section::Files, "Settings", &page)
+}
+
+/// Like [`ask`], for a form of the cluster page that is sent to `page`.
+pub fn ask_for_cluster(request: &UserRequest, page: &str, question: Question) -> HandlerResult {
+    let page = ConfirmPage {
+        crumbs: crumbs(vec![("Cluster", "cluster".to_owned())]),
+        action: link(page, &[("sure", "yes")]),
+        back: "cluster".to_owned(),
+        fields: request.query.pairs().collect(),
+        question,
+    };
+    reply::page(Section::Cluster, "Cluster", &page)
 }
 
 /// The question for a new bucket policy, or for its removal; `None` if the change publishes nothing.
@@ -111,13 +123,32 @@ pub fn for_public_acls() -> Question {
 
 /// The question for a new quota; `None` if it leaves room for uploads.
 pub fn for_quota(bucket: &UserBucket<'_>, bytes: u64) -> Option<Question> {
-    let used = Usage { bytes: Sizes::of(bucket).total_bytes(), objects: 0 };
-    let reached = diagnosis::reached_quota(used, Quota(Usage { bytes, objects: u64::MAX }))?;
+    let reached = diagnosis::reached_quota(bucket.usage(), Quota::of_bytes(bytes))?;
     Some(Question {
         heading: "Stop all uploads?",
         effects: vec![format!("The bucket then {reached}.")],
         note: "Uploads fail until enough objects are deleted. No object is deleted now.",
         button: "Set the quota",
+    })
+}
+
+/// The question for a storage policy whose objects would survive no lost disk, or fewer than the policy promises.
+pub fn for_storage_policy(map: &ClusterMap, policy: &model::Policy) -> Option<Question> {
+    let (name, method) = (&policy.name, policy.method);
+    let writable = map.pool_of(name).iter().filter(|volume| volume.takes_chunks()).count();
+    let effect = if method.parity() == 0 {
+        format!("With {name}, one lost disk loses objects for good.")
+    } else if writable < method.width() {
+        let needed = format_count(method.width() as u64, "volume");
+        format!("{name} needs {needed}, and only {writable} take data now: uploads lack chunks.")
+    } else {
+        return None;
+    };
+    Some(Question {
+        heading: "Store objects with too little redundancy?",
+        effects: vec![effect],
+        note: "The objects that exist keep their redundancy.",
+        button: "Use this policy",
     })
 }
 

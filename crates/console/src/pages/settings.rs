@@ -152,13 +152,9 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         .add_text("incomplete uploads", &format_bytes(sizes.upload_bytes))
         .add_text("total", &format_bytes(sizes.total_bytes()))
         .add_text("versions", &versioning)
-        .add_text("quota", &container.quota.map_or("none".to_owned(), format_bytes))
+        .add_text("quota", &container.byte_limit().map_or("none".to_owned(), format_bytes))
         .add_name(
-            "byte quota (Swift)",
-            container.properties.get(quota::BYTE_LIMIT_PROPERTY).map_or("", String::as_str),
-        )
-        .add_name(
-            "object quota (Swift)",
+            "object quota",
             container
                 .properties
                 .get(quota::CONTAINER_OBJECT_LIMIT_PROPERTY)
@@ -200,7 +196,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
             .into_iter()
             .map(|mode| (versioning_label(mode), mode == container.versioning))
             .collect(),
-        quota: container.quota.map(quota_text).unwrap_or_default(),
+        quota: container.byte_limit().map(quota_text).unwrap_or_default(),
         policies: classes
             .available()
             .filter(|option| Some(*option) == policy || is_writable(option))
@@ -282,6 +278,12 @@ async fn update_container(
             let effective = chosen.as_ref().unwrap_or(&classes.map.default_policy);
             if let Some(why) = unwritable_policy(&classes.map, &classes.goals, effective) {
                 return Err(ConsoleError::stops_uploads(&why));
+            }
+            if !confirm::is_confirmed(request)
+                && let Ok(policy) = classes.map.policy(classes.goals.resolve(effective))
+                && let Some(question) = confirm::for_storage_policy(&classes.map, policy)
+            {
+                return Ok(Some(question));
             }
             update.policy(chosen)
         }

@@ -79,7 +79,10 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     let usage = usage(request, scope.account.as_ref()).await?;
     let disks = match scope.account {
         Some(_) => None,
-        None => Some(disk_panel(&request.cluster().space().await?, stored_bytes(request).await)),
+        None => {
+            let (space, map) = (request.cluster().space().await?, request.gateway.map().await?);
+            Some(disk_panel(&space, &map, stored_bytes(request).await))
+        }
     };
     let summary = format!(
         "{} in {}: {} of current objects, {} of old versions and {} of incomplete uploads.",
@@ -189,7 +192,7 @@ fn bar_parts(parts: &[(&'static str, &'static str, u64)]) -> Vec<BarPart> {
     bar
 }
 
-fn disk_panel(space: &SpaceReport, stored: Option<u64>) -> DiskPanel {
+fn disk_panel(space: &SpaceReport, map: &model::ClusterMap, stored: Option<u64>) -> DiskPanel {
     let used = space.capacity.saturating_sub(space.free);
     // A file system that compresses needs less than the chunks' sizes.
     let objects = stored.map(|stored| stored.min(used));
@@ -210,7 +213,7 @@ fn disk_panel(space: &SpaceReport, stored: Option<u64>) -> DiskPanel {
         has_growth: space.forecast.is_some_and(|forecast| forecast.full_in_seconds.is_some()),
         capacity: format_bytes(space.capacity),
         used_percent: used_percent(space.capacity, space.free),
-        forecast: forecast_text(space.forecast.as_ref()),
+        forecast: forecast_text(space.forecast.as_ref(), map),
         may_sleep: space.disks_may_sleep,
         progress: space.measuring.then(|| format_count(space.measured_files, "file")),
         failure: space.failure.as_deref().map(prose),

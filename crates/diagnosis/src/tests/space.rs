@@ -19,16 +19,19 @@ fn the_forecast_extrapolates_growth_up_to_the_reserve() {
     let samples = [0, 1].map(|day| sample_after(&mut map, 4 * GIB, day, 0));
     let text =
         "At the rate of the last 1d 0h (24.0 GiB a day), the store is full in about 125 days.";
-    assert_eq!(forecast_text(forecast(&samples, &map, 5).as_ref()), text);
+    assert_eq!(forecast_text(forecast(&samples, &map, 5).as_ref(), &map), text);
     assert_eq!(forecast(&samples[..1], &map, 5), None);
 
     map.volumes[0].free *= 2;
-    assert_eq!(forecast_text(forecast(&samples, &map, 5).as_ref()), text, "one large disk");
+    assert_eq!(forecast_text(forecast(&samples, &map, 5).as_ref(), &map), text, "one large disk");
 
     for volume in &mut map.volumes {
         volume.score = 0;
     }
-    assert_eq!(forecast_text(forecast(&samples, &map, 5).as_ref()), "The store is full.");
+    assert_eq!(forecast_text(forecast(&samples, &map, 5).as_ref(), &map), "The store is full.");
+
+    map.volumes[0].standing.kind.class = Some("cold".parse().unwrap());
+    assert!(forecast_text(forecast(&samples, &map, 5).as_ref(), &map).ends_with("policy's class."));
 }
 
 #[test]
@@ -40,7 +43,7 @@ fn a_new_disk_and_a_rebuild_are_not_growth() {
     samples.push(sample_after(&mut map, GIB, 2, 500));
     samples.push(sample_after(&mut map, GIB, 3, 0));
     samples.push(sample_after(&mut map, 0, 4, 0));
-    let text = forecast_text(forecast(&samples, &map, 5).as_ref());
+    let text = forecast_text(forecast(&samples, &map, 5).as_ref(), &map);
     assert_eq!(text, "The store has not grown in the last 1d 0h.");
 }
 

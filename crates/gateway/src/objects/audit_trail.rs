@@ -141,6 +141,13 @@ impl Gateway {
         }
     }
 
+    /// Counts the request's activity for a key that has signed it, but is disabled or has expired.
+    pub(crate) fn note_rejected_signer(&self, user: &UserName, key: &AccessKeyId) {
+        if let Some(scope) = &self.scope {
+            scope.progress.set_caller(user, Some(key));
+        }
+    }
+
     /// Names a key that does not exist, perhaps because it was deleted.
     pub(crate) fn note_unknown_key(&self, key: &AccessKeyId) {
         if let (Some(scope), Some(id)) = (&self.scope, without_secret(key.as_str())) {

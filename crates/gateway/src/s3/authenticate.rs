@@ -71,13 +71,23 @@ pub async fn verify(
             .access_key_for(&id, bucket)
             .await?
             .ok_or_else(|| reject_unknown(unknown_key()))?;
-        let unknown = || reject(unknown_key());
+        let chain = signature.verify_with(&key.verifier);
+        let unknown = || {
+            // Anybody may know a key's ID, so only its signature puts the request under its name.
+            if chain.is_ok() {
+                gateway.note_rejected_signer(&key.details.user, &id);
+            }
+            reject(unknown_key())
+        };
         if let Some(reason) = key.details.denial(gateway.env.now_seconds()) {
             gateway.note_invalid_credential(reason, Some(key.details.user.clone()));
             return Err(unknown().into());
         }
-        let chain = signature.verify_with(&key.verifier).map_err(reject)?;
-        return Ok((gateway.identify_key(&key).await?.ok_or_else(unknown)?, chain));
+        if let Err(error) = &chain {
+            return Err(reject(error.clone()).into());
+        }
+        let caller = gateway.identify_key(&key).await?.ok_or_else(unknown)?;
+        return Ok((caller, chain?));
     };
     let opened = gateway.session_tokens.open(gateway.master_key().await?, &id, token);
     let Some(opened) = opened else {

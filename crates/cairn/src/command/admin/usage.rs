@@ -38,6 +38,8 @@ struct UsageView {
     sum: Option<i64>,
     /// Of the listed buckets in which they were counted.
     delete_markers: Vec<BucketMarkers>,
+    #[serde(skip)]
+    forecast: String,
 }
 
 #[derive(Serialize)]
@@ -71,7 +73,9 @@ pub async fn run(command: UsageCommand, output: Output) -> anyhow::Result<()> {
     } else {
         output.note("`cairn usage --measure` measures the files on the disks now");
     }
-    Ok(output.show(&UsageView::new(&client, usage, Some(space)).await, UsageView::text)?)
+    let forecast = diagnosis::forecast_text(space.forecast.as_ref(), &*cluster.cached_map().await?);
+    let view = UsageView { forecast, ..UsageView::new(&client, usage, Some(space)).await };
+    Ok(output.show(&view, UsageView::text)?)
 }
 
 fn is_small(total: Sizes) -> bool {
@@ -106,7 +110,7 @@ impl UsageView {
         let measurement = space.as_ref().and_then(|space| space.measurement.as_ref());
         let terms = measurement.map(SpaceMeasurement::terms).unwrap_or_default();
         let sum = measurement.map(SpaceMeasurement::sum);
-        Self { usage, space, terms, sum, delete_markers }
+        Self { usage, space, terms, sum, delete_markers, forecast: String::new() }
     }
 
     fn text(&self) -> String {
@@ -120,7 +124,7 @@ impl UsageView {
                 "The volumes have {} free of {}.\n{}\n",
                 format_bytes(space.free),
                 format_bytes(space.capacity),
-                diagnosis::forecast_text(space.forecast.as_ref())
+                self.forecast
             ));
         }
         sections.join("\n")

@@ -30,8 +30,9 @@ pub async fn run(command: VolumeCommand, output: Output) -> anyhow::Result<Exit>
             let survey = latest_census(&client).await;
             for view in volume_views(&client, &map, volume).await {
                 let load = survey.as_ref().map(|survey| survey.load(view.volume.id));
-                let is_removable =
-                    survey.as_ref().is_some_and(|survey| survey.can_spare(view.volume.id));
+                let is_removable = survey
+                    .as_ref()
+                    .is_some_and(|survey| survey.is_exact() && survey.can_spare(view.volume.id));
                 output.show(&VolumeDetails { view, load, is_removable }, text)?;
             }
         }

@@ -8,6 +8,7 @@ use crate::{
     output::{Output, Table, printable, time},
 };
 use client::admin::{Worker, WorkerChange};
+use model::{Administrative, Liveness, Volume};
 use operator::{ClientExt, Cluster, Survey, WorkerHealth};
 
 pub async fn run(command: WorkerCommand, output: Output) -> anyhow::Result<Exit> {
@@ -29,7 +30,7 @@ pub async fn run(command: WorkerCommand, output: Output) -> anyhow::Result<Exit>
             (survey, Some(worker))
         }
     };
-    let mut workers = cluster.all_workers(&survey).await;
+    let mut workers = Cluster::all_workers(&survey);
     workers.retain(|health| selected_worker.is_none_or(|selected| health.worker == selected));
     let unreported = survey.map.partitions.len().saturating_sub(survey.partitions.len());
     if unreported > 0 {
@@ -45,7 +46,25 @@ pub async fn run(command: WorkerCommand, output: Output) -> anyhow::Result<Exit>
         views.push(view);
     }
     output.list(&views, |_| table(&workers, survey.time))?;
+    if workers.iter().any(|health| health.worker == Worker::Scrub) {
+        note_unscrubbed_volumes(&survey, output);
+    }
     Ok(Exit::Ok)
+}
+
+fn note_unscrubbed_volumes(survey: &Survey, output: Output) {
+    let is_left_out = |volume: &&Volume| {
+        let may_have_chunks = volume.exists() && volume.administrative != Administrative::Out;
+        may_have_chunks && (volume.liveness != Liveness::Up || volume.is_remote())
+    };
+    let left_out = survey.map.volumes.iter().filter(is_left_out);
+    let numbers: Vec<_> = left_out.map(|volume| volume.id.to_string()).collect();
+    if !numbers.is_empty() {
+        output.note(&format!(
+            "note: the scrub's pass leaves out volumes that are down or remote: {}",
+            numbers.join(", ")
+        ));
+    }
 }
 
 fn check_no_volume_skipped(survey: &Survey) -> anyhow::Result<()> {

@@ -35,7 +35,11 @@ pub async fn backup(command: BackupCommand, output: Output) -> anyhow::Result<()
     if let Some(BackupAction::Check { file }) = &command.action {
         let verified = check(file).await?;
         return Ok(output.show(&verified, |verified| {
-            format!("{} is valid: {}", file.display(), summary(verified))
+            format!(
+                "{} is valid: {}\nOnly this file was checked. The objects' data is not in it, but on the volumes.",
+                file.display(),
+                summary(verified)
+            )
         })?);
     }
     let path = command.file.clone().or(command.out.clone());

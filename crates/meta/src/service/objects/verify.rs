@@ -7,7 +7,7 @@
 
 use crate::{
     consensus::partition::{Partition, RequestError},
-    node::chunk_rpc::{MISSING, VerifyResult, find_volume},
+    node::chunk_rpc::{VerifyResult, find_volume},
     service::{Services, parse_container},
     storage::scan_pool::{self, tenant_of},
     worker::PartitionLeader,
@@ -16,7 +16,7 @@ use futures::future::join_all;
 use model::{
     BlobId, ChunkName, ContainerId, Error, Extent, Metachunk, ObjectName, Version, VolumeId,
 };
-use proto::v1::{self, check_chunks_response::Queued, pack_chunk::State};
+use proto::v1::{self, check_chunks_response::Queued, verified_chunk::State};
 use state::read::{self, SmallSource, VersionOutline};
 use std::time::Duration;
 use tokio::{task::JoinSet, time::timeout};
@@ -176,7 +176,7 @@ impl Services {
         pack: &Extent,
         offset: u64,
         size: u64,
-    ) -> Result<Vec<v1::PackChunk>, Error> {
+    ) -> Result<Vec<v1::VerifiedChunk>, Error> {
         let map = self.node.registry.logged_map()?;
         let indexes: Vec<_> =
             metachunks_holding(pack, offset, size).map(|(index, _)| index).collect();
@@ -187,20 +187,11 @@ impl Services {
                 self.node.verify_chunk(find_volume(&map, volume)?, name, pack.origin),
             );
             checks.push(async move {
-                let state = match verifying.await {
-                    Ok(VerifyResult::Intact) => State::Whole(v1::Empty {}),
-                    Ok(VerifyResult::Lost(reason)) if reason == MISSING => {
-                        State::Missing(v1::Empty {})
-                    }
-                    Ok(VerifyResult::Lost(reason)) => State::Damaged(reason),
-                    Ok(VerifyResult::Unknown(reason)) => State::Unknown(reason),
-                    Err(_) => State::Unknown(format!("no response within {VERIFY_TIMEOUT:?}")),
-                };
-                let metachunk = name.metachunk;
-                let position = name.position.into();
-                let is_lost = matches!(state, State::Missing(_) | State::Damaged(_));
-                let lost = is_lost.then_some((name, volume));
-                (v1::PackChunk { metachunk, position, state: Some(state) }, lost)
+                let result = verifying.await.unwrap_or_else(|_| {
+                    VerifyResult::Unknown(format!("no response within {VERIFY_TIMEOUT:?}"))
+                });
+                let is_lost = matches!(result, VerifyResult::Missing | VerifyResult::Damaged(_));
+                (verified_chunk(name, result), is_lost.then_some((name, volume)))
             });
         }
         let (states, lost): (Vec<_>, Vec<_>) = join_all(checks).await.into_iter().unzip();
@@ -243,16 +234,33 @@ impl Services {
         }
         let mut lost = Vec::new();
         while let Some(checked) = checks.join_next().await {
-            match checked.map_err(|e| Error::internal(e.to_string()))? {
-                (_, VerifyResult::Intact) => response.whole += 1,
-                (_, VerifyResult::Unknown(_)) => response.unknown += 1,
-                (chunk, VerifyResult::Lost(_)) => {
+            let ((name, volume), result) = checked.map_err(|e| Error::internal(e.to_string()))?;
+            match result {
+                VerifyResult::Intact => response.whole += 1,
+                VerifyResult::Unknown(_) => response.unknown += 1,
+                VerifyResult::Missing | VerifyResult::Damaged(_) => {
                     response.lost += 1;
-                    lost.push(chunk);
+                    lost.push((name, volume));
                 }
             }
+            response.verified.push(verified_chunk(name, result));
         }
         Ok(lost)
+    }
+}
+
+fn verified_chunk(name: ChunkName, result: VerifyResult) -> v1::VerifiedChunk {
+    let state = match result {
+        VerifyResult::Intact => State::Whole(v1::Empty {}),
+        VerifyResult::Missing => State::Missing(v1::Empty {}),
+        VerifyResult::Damaged(reason) => State::Damaged(reason),
+        VerifyResult::Unknown(reason) => State::Unknown(reason),
+    };
+    v1::VerifiedChunk {
+        blob: name.blob.0.to_vec(),
+        metachunk: name.metachunk,
+        position: name.position.into(),
+        state: Some(state),
     }
 }
 

@@ -8,7 +8,7 @@ use crate::{
 use client::admin::{ChunkFooter, ChunkState, Located, LocatedChunk, Placed};
 use model::{
     AccountName, BlobId, ChunkName, ClusterMap, ContainerName, PolicyName, SmallPlace, Version,
-    VolumeId,
+    VolumeId, text::shell_word,
 };
 use operator::ClientExt;
 use serde::Serialize;
@@ -42,10 +42,11 @@ struct ChunkView<'a> {
     location: Option<&'a str>,
     /// Whether the cluster map shows the volume as up.
     up: bool,
-    /// With `--check`: `whole` (the file is present), `damaged`, `missing` or `unknown`.
+    /// With `--check`: `whole`, `damaged`, `missing` or `unknown`.
     #[serde(skip_serializing_if = "Option::is_none")]
     state: Option<&'static str>,
-    /// With `--check`: whether the state rests on a read of the chunk's data. This command reads none.
+    /// With `--check`: whether the state rests on a read of the chunk's data. If not, `whole` means that the file
+    /// and its footer are there.
     #[serde(skip_serializing_if = "Option::is_none")]
     data_read: Option<bool>,
     /// With `--check`: bytes of the chunk, its footer included.
@@ -83,14 +84,33 @@ pub async fn run(context: &ObjectContext, args: &LocateArgs) -> anyhow::Result<(
         locate = locate.version(version);
     }
     let Placed { small, waited, located, .. } =
-        locate.ask_servers(args.check || args.chunk_info).await?;
+        locate.verify(args.check || args.chunk_info).await?;
     let map = client.cluster().cached_map().await?;
     let mut view = LocateView::of(account, &container, &located, &map);
     view.small = SmallObjectView::of(small, waited);
     if !args.chunk_info {
         view.chunks.iter_mut().for_each(|chunk| chunk.footer = None);
     }
-    Ok(output.show(&view, LocateView::text)?)
+    output.show(&view, LocateView::text)?;
+    if !args.check && !args.chunk_info {
+        return Ok(());
+    }
+    let (whole, faulty): (Vec<_>, Vec<_>) =
+        view.chunks.iter().partition(|chunk| chunk.state == Some("whole"));
+    if whole.iter().any(|chunk| chunk.data_read == Some(false)) {
+        output
+            .note("note: the chunks' data was not read: that takes the right to repair the object");
+    }
+    anyhow::ensure!(
+        faulty.is_empty(),
+        "missing, damaged or unreachable: {} of {}; run `cairn object repair {} {} -a {}`",
+        faulty.len(),
+        words::format_count(view.chunks.len() as u64, "chunk"),
+        printable(&shell_word(view.container)),
+        printable(&shell_word(view.object)),
+        printable(&shell_word(view.account)),
+    );
+    Ok(())
 }
 
 impl SmallObjectView {
@@ -212,7 +232,7 @@ impl<'a> ChunkView<'a> {
             location: map_entry.map(|v| v.location.as_str()),
             up: volume.is_some_and(|v| v.up),
             state,
-            data_read: state.is_some().then_some(false),
+            data_read: state.is_some().then_some(chunk.is_verified),
             reason,
         }
     }
@@ -221,7 +241,7 @@ impl<'a> ChunkView<'a> {
         match (self.volume, self.state, self.reason) {
             (None, ..) => "dropped".to_owned(),
             (_, Some(state), Some(reason)) => format!("{state}: {reason}"),
-            // The chunk's data was not read, so do not claim that it is intact.
+            (_, Some("whole"), None) if self.data_read == Some(true) => "intact".to_owned(),
             (_, Some("whole"), None) => "present".to_owned(),
             (_, Some(state), None) => state.to_owned(),
             (_, None, _) if self.up => "volume up".to_owned(),

@@ -48,7 +48,9 @@ pub async fn run(context: &ObjectContext, args: &ObjectArgs, wait: Duration) -> 
              Repair those too"
         ));
     }
-    if !wait.is_zero() && !view.whole {
+    // Without a wait, queued repairs are a success, unless they cannot run or some chunks were not checked.
+    let is_queued = wait.is_zero() && repaired.stuck == 0 && repaired.before.unknown == 0;
+    if !view.whole && !is_queued {
         anyhow::ensure!(
             repaired.stuck == 0,
             "{} of {object} cannot be repaired: either too few chunks remain, and `cairn \
@@ -57,7 +59,7 @@ pub async fn run(context: &ObjectContext, args: &ObjectArgs, wait: Duration) -> 
             words::format_count(repaired.stuck, "metachunk")
         );
         anyhow::bail!(
-            "some chunks of {object} are still missing or damaged; see `cairn cluster status`"
+            "some chunks of {object} are still missing, damaged or unreachable; see `cairn cluster status`"
         );
     }
     Ok(())
