@@ -304,7 +304,12 @@ def test_passwords_and_known_keys_work_while_the_providers_are_down(store, main,
     assume(store, issuer.token(groups=["staff"]))
     browser = Browser(store)
     assert browser.begin(dead_issuer).status_code == browser.sign_on(issuer, groups=["staff"]).status_code == 503
-    connections = issuer.connections + dead_issuer.connections
-    assert "Log in with" in browser.get("login").text
-    browser.post("login", {"user": main.name, "key": main.password})
-    assert browser.is_logged_in() and connections == issuer.connections + dead_issuer.connections
+
+    def log_in():
+        connections, visitor = issuer.connections + dead_issuer.connections, Browser(store)
+        assert "Log in with" in visitor.get("login").text
+        visitor.post("login", {"user": main.name, "key": main.password})
+        assert visitor.is_logged_in() and connections == issuer.connections + dead_issuer.connections
+
+    # The gateway's own check of a failed provider may come in between.
+    eventually(log_in)

@@ -4,7 +4,7 @@ use crate::cluster::Cluster;
 use boxed::boxed;
 use client::Error;
 use futures::{StreamExt, stream::FuturesUnordered};
-use model::{ClusterMap, NodeId, Partition, PartitionId};
+use model::{ClusterMap, GatewayChecks, NodeId, Partition, PartitionId};
 use proto::v1::{self, upkeep_client::UpkeepClient};
 
 /// The requests that partitions serve.
@@ -63,12 +63,14 @@ impl Cluster {
         gateway: &str,
         fault: Option<GatewayFault>,
         serving: bool,
+        checks: GatewayChecks,
     ) -> Result<(), Error> {
         let request = v1::GatewayStatus {
             gateway: gateway.to_owned(),
             stalled: fault == Some(GatewayFault::Stalled),
             serving,
             cut_off: fault == Some(GatewayFault::CutOff),
+            checks: Some(checks.into()),
         };
         self.send_to_every_node(|channel| {
             let request = request.clone();

@@ -14,7 +14,13 @@ impl Cluster {
     /// [`MAX_USAGE_ROWS`](client::admin::MAX_USAGE_ROWS). For operators.
     #[boxed]
     pub async fn usage(&self, limit: u32) -> Result<UsageReport, Error> {
-        let request = v1::GetUsageRequest { limit };
+        self.fetch_usage(v1::GetUsageRequest { limit, near_quota: false }).await
+    }
+
+    pub(crate) async fn fetch_usage(
+        &self,
+        request: v1::GetUsageRequest,
+    ) -> Result<UsageReport, Error> {
         let report =
             call!(self.metadata, DIRECTORY, Read, UpkeepClient::get_usage, request).await?;
         Ok(report.try_into()?)

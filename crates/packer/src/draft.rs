@@ -28,17 +28,18 @@ pub(crate) struct PackDraft {
 }
 
 impl PackDraft {
-    /// Adds an object. A corrupt one is logged, and stays where it is.
-    pub(crate) fn add(&mut self, object: SmallObjectInfo, bytes: Bytes) {
+    /// Adds an object. A corrupt one is logged, and stays where it is. Returns whether the object was added.
+    pub(crate) fn add(&mut self, object: SmallObjectInfo, bytes: Bytes) -> bool {
         if let Err(error) = check_hash(&object, &bytes) {
             tracing::error!(%error, "a corrupt small object is omitted from a new pack");
-            return;
+            return false;
         }
         let offset = format::next_offset(self.end, object.size);
         self.end = offset + object.size;
         self.packed_bytes += packed_bytes(&object);
         self.objects.push((offset, object));
         self.parts.push((offset, bytes));
+        true
     }
 
     /// Whether all objects of a pack fit into the draft. An empty draft accepts any pack.

@@ -74,7 +74,9 @@ impl PackJob {
         let mut draft = PackDraft::default();
         for numbers in self.inline.chunks(READ_BATCH) {
             for inline in blobs.partition.unpacked_among(numbers)? {
-                draft.add(inline.object, inline.bytes.0);
+                if !draft.add(inline.object, inline.bytes.0) {
+                    blobs.partition.note_corrupt(inline.number);
+                }
             }
             tokio::task::yield_now().await;
         }
@@ -136,7 +138,9 @@ async fn add_pack(
     let objects = blobs.partition.pack_objects(&pack.extent.blob)?;
     if draft.fits(&objects, config.pack_bytes) {
         let bytes = blobs.read(&pack.extent, &objects).await?;
-        objects.into_iter().zip(bytes).for_each(|(object, bytes)| draft.add(object, bytes));
+        for (object, bytes) in objects.into_iter().zip(bytes) {
+            draft.add(object, bytes);
+        }
     }
     Ok(())
 }

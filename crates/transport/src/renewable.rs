@@ -30,6 +30,8 @@ struct Shared<T> {
     /// Held while the files are read. `value` has a lock of its own, so that it never waits for a disk.
     seen: Mutex<SeenFiles>,
     value: Mutex<Option<Arc<T>>>,
+    /// Why the value is not that of the files which were read last.
+    rejection: Mutex<Option<String>>,
 }
 
 #[derive(Default)]
@@ -54,6 +56,7 @@ impl<T: Send + Sync + 'static> Renewable<T> {
             load,
             seen: Mutex::default(),
             value: Mutex::new(None),
+            rejection: Mutex::new(None),
         }))
     }
 
@@ -79,7 +82,7 @@ impl<T: Send + Sync + 'static> Renewable<T> {
     /// # Errors
     /// The files cannot be loaded, and never could.
     pub fn read(&self) -> Result<Arc<T>, String> {
-        let Shared { subject, paths, load, seen, value } = &*self.0;
+        let Shared { subject, paths, load, seen, value, rejection } = &*self.0;
         let mut seen = seen.lock();
         // Taken before the load, so that a change during the load is noticed next time.
         let files = Some(digest(paths));
@@ -88,6 +91,7 @@ impl<T: Send + Sync + 'static> Renewable<T> {
             && seen.loaded == files
         {
             seen.rejected = None;
+            *rejection.lock() = None;
             return Ok(previous.clone());
         }
         match (load(previous.as_deref()), previous) {
@@ -95,6 +99,7 @@ impl<T: Send + Sync + 'static> Renewable<T> {
                 let new = Arc::new(new);
                 *value.lock() = Some(new.clone());
                 *seen = SeenFiles { loaded: files, rejected: None };
+                *rejection.lock() = None;
                 if previous.is_some() {
                     tracing::info!("loaded the renewed {subject}");
                 }
@@ -108,6 +113,7 @@ impl<T: Send + Sync + 'static> Renewable<T> {
                     );
                 }
                 seen.rejected = files;
+                *rejection.lock() = Some(error);
                 Ok(previous)
             }
             (Err(error), None) => Err(error),
@@ -126,6 +132,14 @@ impl<T: Send + Sync + 'static> Renewable<T> {
         let this = self.clone();
         let read = tokio::task::spawn_blocking(move || this.read()).await;
         read.map_err(|_| format!("reading the {} was interrupted", self.0.subject))?
+    }
+
+    /// Loads the present files like [`Self::current`], and returns the error if they are not in use.
+    pub async fn check(&self) -> Option<String> {
+        if let Err(error) = self.current().await {
+            return Some(error);
+        }
+        self.0.rejection.lock().clone()
     }
 }
 
@@ -207,6 +221,7 @@ mod tests {
         assert_eq!(*token.read().unwrap(), "two");
         fs::write(&path, "").unwrap();
         assert_eq!(*token.read().unwrap(), "two");
+        assert!(token.check().await.unwrap().ends_with("is empty"));
         fs::remove_file(&path).unwrap();
         assert_eq!(*token.read().unwrap(), "two");
 
@@ -214,6 +229,7 @@ mod tests {
         fs::write(directory.path().join("new"), "three").unwrap();
         std::os::unix::fs::symlink("new", &path).unwrap();
         assert_eq!(*token.read().unwrap(), "three");
+        assert_eq!(token.check().await, None);
     }
 
     #[test]

@@ -265,11 +265,11 @@ impl GatewayTasks {
                 stop.drain,
             ));
         }
-        if let Some(tls) = self.settings.tls {
+        if let Some(gateway) = reporting_gateway.clone() {
             let stopped = stop.wait();
             tasks.spawn(async move {
                 tokio::select! {
-                    () = certificate::watch(tls) => {}
+                    () = certificate::watch(gateway) => {}
                     () = stopped => {}
                 }
             });

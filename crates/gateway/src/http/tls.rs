@@ -3,6 +3,7 @@
 mod x509;
 
 use jiff::Timestamp;
+use model::CertificateDates;
 use std::{
     fs, io,
     os::unix::fs::PermissionsExt,
@@ -93,9 +94,19 @@ impl TlsCertificate {
     }
 
     /// Serves new connections with the present files, if those are valid. A handshake never waits for the files.
-    pub async fn renew(&self) {
-        // There is a previous certificate, so an error is logged and not returned.
-        let _ = self.0.current().await;
+    /// Returns why the files are rejected, if they are.
+    pub async fn renew(&self) -> Option<String> {
+        self.0.check().await
+    }
+
+    pub(crate) fn dates(&self) -> CertificateDates {
+        let loaded = self.loaded();
+        let now = Timestamp::now().as_second();
+        CertificateDates {
+            path: loaded.path.display().to_string(),
+            age_seconds: now - loaded.not_before.as_second(),
+            seconds_left: loaded.not_after.as_second() - now,
+        }
     }
 
     /// Checks the dates of the certificate in use.

@@ -120,6 +120,7 @@ pub struct NodeState {
     pub usage: usage::UsageState,
     foreign: foreign::ForeignPartitions,
     pub reports: reports::Reports,
+    pub(crate) started: tokio::time::Instant,
     activity: activity::NodeActivity,
     /// For each partition, a log time before which no job is due.
     pub(crate) first_due: Mutex<BTreeMap<PartitionId, u64>>,

@@ -132,6 +132,7 @@ impl Node {
                 foreign: Default::default(),
                 activity: Default::default(),
                 reports: Default::default(),
+                started: tokio::time::Instant::now(),
                 process_id: u64::from_le_bytes(seams.random_bytes()),
                 received_peer_set: Mutex::default(),
                 is_announcing: AtomicBool::new(false),

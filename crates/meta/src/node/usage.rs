@@ -2,7 +2,7 @@
 
 use super::Node;
 use diagnosis::SpaceSample;
-use model::SpaceReport;
+use model::{SpaceReport, UsageReport};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
@@ -16,6 +16,8 @@ pub struct UsageState {
     pub samples: Mutex<Vec<SpaceSample>>,
     /// The text that [`Node::usage_metrics`] returns.
     pub gauges: Mutex<String>,
+    /// The accounts and buckets that were near their quotas when the gauges were last updated.
+    pub near_quota: Mutex<UsageReport>,
 }
 
 impl Node {

@@ -23,6 +23,9 @@ use state::{
 };
 use tokio::sync::watch;
 
+/// How many corrupt inline objects a node remembers. Each status looks them up.
+const MAX_CORRUPT_OBJECTS: usize = 100;
+
 impl PartitionHandle {
     pub fn id(&self) -> PartitionId {
         self.partition.id()
@@ -264,6 +267,14 @@ impl PartitionHandle {
     /// inline data for them until a later call omits them.
     pub fn set_failures(&self, failures: Vec<(PolicyName, String)>) {
         self.node.packs.failures.lock().insert(self.id(), failures);
+    }
+
+    /// Records an inline object that does not match its hash, for the node's status.
+    pub fn note_corrupt(&self, number: u64) {
+        let mut corrupt = self.node.packs.corrupt.lock();
+        if corrupt.len() < MAX_CORRUPT_OBJECTS {
+            corrupt.insert((self.id(), number));
+        }
     }
 
     /// How long to keep the old packs whose objects move into the blob `into`, in microseconds. The time is short if

@@ -79,6 +79,9 @@ pub struct Vitals {
     /// Present if the volume's server runs without the volume.
     #[serde(skip)]
     pub absence: Option<crate::Absence>,
+    /// Whether less than a tenth of its inodes is free.
+    #[serde(skip)]
+    pub few_inodes: bool,
 }
 
 /// The progress of a volume's scrub.

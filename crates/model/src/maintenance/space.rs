@@ -39,6 +39,15 @@ impl Sizes {
     pub fn total_bytes(&self) -> u64 {
         self.current_bytes.saturating_add(self.old_bytes).saturating_add(self.upload_bytes)
     }
+
+    /// Whether at least 90% of one of these quotas is used. A quota of 0 is meant to stop all writes.
+    #[doc(hidden)]
+    pub fn is_near_quota(&self, bytes: Option<u64>, objects: Option<u64>) -> bool {
+        let is_near = |used: u64, quota: Option<u64>| {
+            quota.is_some_and(|quota| quota > 0 && used >= quota - quota / 10)
+        };
+        is_near(self.total_bytes(), bytes) || is_near(self.current_objects, objects)
+    }
 }
 
 impl AddAssign for Sizes {
@@ -73,16 +82,14 @@ impl BucketUsage {
         Self { account, bucket, sizes: Sizes::default(), quota_bytes: None, quota_objects: None }
     }
 
-    /// The usage of a container. If both its setting and its properties limit the bytes, the lower limit counts.
+    /// The usage of a container.
     pub fn of(container: &Container) -> Self {
-        let quota = Quota::of(&container.properties, Quota::CONTAINER_PROPERTIES);
-        let byte_limits = [container.quota, quota.map(|quota| quota.0.bytes)];
         Self {
             account: container.account.clone(),
             bucket: container.name.clone(),
             sizes: Sizes::of(container),
-            quota_bytes: byte_limits.into_iter().flatten().min().and_then(finite),
-            quota_objects: quota.and_then(|quota| finite(quota.0.objects)),
+            quota_bytes: container.byte_limit(),
+            quota_objects: container.limits().and_then(|quota| finite(quota.0.objects)),
         }
     }
 }

@@ -368,7 +368,9 @@ impl Conversion {
         self.pace(objects.iter().map(|object| object.size).sum()).await;
         let data = self.converter.blobs.read(pack, &objects).await?;
         let expected = draft.objects().len() + objects.len();
-        objects.into_iter().zip(data).for_each(|(object, bytes)| draft.add(object, bytes));
+        for (object, bytes) in objects.into_iter().zip(data) {
+            draft.add(object, bytes);
+        }
         if draft.objects().len() < expected {
             // Users of other accounts may see this message.
             let why = "a packed object does not match its hash: delete the version that the node's log names";

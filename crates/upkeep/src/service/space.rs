@@ -13,8 +13,11 @@ pub(crate) async fn get_usage(
     message: v1::GetUsageRequest,
 ) -> Result<v1::UsageReport, RequestError> {
     services.node.directory().check_is_leader()?;
+    if message.near_quota {
+        return Ok(services.node.usage.near_quota.lock().clone().into());
+    }
     confirm_all_partitions(&services.node).await?;
-    Ok(usage_report(&services.node, None, message.limit).await?.into())
+    Ok(usage_report(&services.node, None, message.limit).await?.largest.into())
 }
 
 pub(crate) async fn get_account_usage(
@@ -24,7 +27,7 @@ pub(crate) async fn get_account_usage(
     let account: AccountName = message.account.parse()?;
     services.existing_account(&account).await?;
     confirm_all_partitions(&services.node).await?;
-    Ok(usage_report(&services.node, Some(&account), message.limit).await?.into())
+    Ok(usage_report(&services.node, Some(&account), message.limit).await?.largest.into())
 }
 
 pub(crate) async fn get_space(

@@ -5,6 +5,7 @@ pub mod access_key;
 pub(crate) mod activity_reports;
 pub(crate) mod caches;
 pub(crate) mod caller_limits;
+mod checks;
 pub(crate) mod key_uses;
 pub(crate) mod level;
 pub mod oidc;

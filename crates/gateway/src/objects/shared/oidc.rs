@@ -1,6 +1,6 @@
 //! A client for an OIDC provider, with a cache of its endpoints and keys that outlasts an outage.
 //!
-//! The cause of a failed call may contain addresses and paths, so it is only logged.
+//! The cause of a failed call may contain addresses and paths, so only operators see it.
 
 #[cfg(test)]
 mod tests;
@@ -49,6 +49,8 @@ pub struct OidcProvider {
     cached: Mutex<Option<Arc<ProviderMetadata>>>,
     /// When the last fetch ended, and whether it succeeded. The lock is held during a fetch.
     last_fetch: tokio::sync::Mutex<Option<(Instant, bool)>>,
+    /// When the last fetch for a caller or for [`Self::check`] ended, and whether it succeeded.
+    last_outcome: Mutex<Option<(Instant, bool)>>,
 }
 
 struct ProviderMetadata {
@@ -69,6 +71,7 @@ impl OidcProvider {
             client_secret: secret_file.map(|path| Renewable::text("OIDC client secret", path)),
             cached: Mutex::default(),
             last_fetch: None.into(),
+            last_outcome: Mutex::default(),
         }
     }
 
@@ -170,8 +173,7 @@ impl OidcProvider {
         let pause =
             if self.cached.lock().is_some() { FETCH_INTERVAL } else { FIRST_FETCH_INTERVAL };
         if last_fetch.is_none_or(|(at, _)| at.elapsed() >= pause) {
-            let fetched = timeout(FETCH_TIMEOUT, Box::pin(self.fetch())).await;
-            let fetched = fetched.unwrap_or_else(|_| Err("no response in time".into()));
+            let fetched = self.fetch_in_time().await;
             *last_fetch = Some((Instant::now(), fetched.is_ok()));
             match fetched {
                 Ok(metadata) => *self.cached.lock() = Some(Arc::new(metadata)),
@@ -180,6 +182,34 @@ impl OidcProvider {
         }
         let cached = self.cached.lock().clone().ok_or_else(|| self.unavailable())?;
         Ok((cached, matches!(*last_fetch, Some((_, true)))))
+    }
+
+    /// The files with this provider's token and client secret.
+    pub(super) fn secret_files(&self) -> impl Iterator<Item = &Renewable<String>> {
+        self.token.iter().chain(&self.client_secret)
+    }
+
+    /// Why the provider's keys cannot be read. Calls the provider only after a caller has needed it, and leaves the cache
+    /// alone, so that the next fetch for a new key need not wait.
+    pub(super) async fn check(&self) -> Option<String> {
+        let issuer = &self.config.issuer;
+        if let Some(path) = &self.config.jwks_file
+            && let Err(error) = read_keys(path).await
+        {
+            return Some(format!("{issuer}: {error}"));
+        }
+        let (at, has_succeeded) = (*self.last_outcome.lock())?;
+        if has_succeeded && at.elapsed() < MAX_AGE {
+            return None;
+        }
+        self.fetch_in_time().await.err().map(|error| format!("{issuer}: {error}"))
+    }
+
+    async fn fetch_in_time(&self) -> CallResult<ProviderMetadata> {
+        let fetched = timeout(FETCH_TIMEOUT, Box::pin(self.fetch())).await;
+        let fetched = fetched.unwrap_or_else(|_| Err("no response in time".into()));
+        *self.last_outcome.lock() = Some((Instant::now(), fetched.is_ok()));
+        fetched
     }
 
     async fn fetch(&self) -> CallResult<ProviderMetadata> {

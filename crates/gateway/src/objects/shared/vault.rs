@@ -65,6 +65,10 @@ impl Vaults {
         Self(gateway.vaults.iter().map(vault).collect())
     }
 
+    pub fn token_files(&self) -> impl Iterator<Item = &transport::Renewable<String>> {
+        self.0.iter().map(|vault| &vault.api.token)
+    }
+
     /// The transit key that wraps the versions of a KMS key.
     pub fn transit_key<'a>(&'a self, key: &'a KmsKey) -> Result<TransitKey<'a>, String> {
         let (vault, name) =

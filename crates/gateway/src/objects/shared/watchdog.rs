@@ -2,6 +2,7 @@
 
 use client::Client;
 use diagnosis::{STALL_SECONDS, StallDetector};
+use model::GatewayChecks;
 use operator::{ClientExt, GatewayFault};
 use parking_lot::Mutex;
 use std::{
@@ -27,6 +28,7 @@ const BUSY_LEADER_TIME: Duration = Duration::from_secs(STALL_SECONDS as u64);
 #[derive(Default)]
 pub struct Watchdog {
     state: Mutex<FaultState>,
+    checks: Mutex<GatewayChecks>,
     changed: Notify,
     /// When the leader of the directory last answered a health check.
     leader_answered_at: Mutex<Option<Instant>>,
@@ -53,6 +55,15 @@ impl Watchdog {
             _ if !state.is_own => None,
             GatewayFault::Stalled => Some("is stalled"),
             _ => Some("cannot reach a part of the metadata"),
+        }
+    }
+
+    /// Sets the checks that the reports carry.
+    pub fn set_checks(&self, checks: GatewayChecks) {
+        let mut last = self.checks.lock();
+        if *last != checks {
+            *last = checks;
+            self.changed.notify_one();
         }
     }
 
@@ -123,7 +134,8 @@ impl Watchdog {
             let steps = self.request_steps.load(Relaxed);
             let is_serving = std::mem::replace(&mut reported_steps, steps) != steps;
             let fault = self.state.lock().fault;
-            if let Err(error) = cluster.report_gateway(name, fault, is_serving).await {
+            let checks = self.checks.lock().clone();
+            if let Err(error) = cluster.report_gateway(name, fault, is_serving, checks).await {
                 tracing::debug!(%error, "cannot report the state of the gateway");
             }
             let Some(fault) = fault else {

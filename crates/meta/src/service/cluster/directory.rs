@@ -312,8 +312,8 @@ impl Services {
             return Ok(());
         }
         let message = format!(
-            "volume {id} is up, so its chunks are not lost. Stop its server first, or use \
-             --force; its chunks are then copied from it as long as it responds"
+            "volume {id} is up, so its chunks are not lost. Stop its server first, or run \
+             `cairn volume rebuild {id} --force`; its chunks are then copied from it as long as it responds"
         );
         Err(Error::new(ErrorKind::Conflict, Subject::Volume, message).into())
     }
@@ -472,6 +472,8 @@ impl Services {
         );
         message.log_time_ahead = self.node.log_time_ahead();
         message.overdue_bucket = self.node.overdue_bucket().unwrap_or_default();
+        message.alert_failures =
+            self.node.reports.alert_failures.lock().values().cloned().collect();
         message.links = self.node.reports.links.recent();
         message.gateways = self.node.reports.gateways.recent();
         for replica in &mut message.replicas {
@@ -496,6 +498,9 @@ impl Services {
             v1::node_status::Shares { disks, needed, trouble: trouble.unwrap_or_default() }
         });
         message.versions_without_key = self.node.workers.census.versions_without_key();
+        message.corrupt_small_objects = self.node.corrupt_small_objects();
+        message.uptime_seconds = self.node.started.elapsed().as_secs();
+        message.disk_capacity = self.node.space.last_measurement().map_or(0, |space| space.total);
         message.offers_to_lead = self.node.offers_to_lead();
         Ok(message)
     }

@@ -45,6 +45,7 @@ fn volume() -> v1::Volume {
             scrub: Some(scrub),
             trouble: Some("read failed".into()),
             shortage: Some("inodes".into()),
+            few_inodes: true,
             disk: Some("sdb".into()),
             absence: Some(v1::Absence {
                 empty_path: Some(v1::EmptyPath {

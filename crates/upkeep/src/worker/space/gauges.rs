@@ -1,5 +1,5 @@
 //! The gauges of the largest accounts and buckets. They are rendered as text, because the metrics recorder would keep
-//! the series of a deleted bucket forever.
+//! the series of a deleted bucket forever. The same count finds those that are near their quotas.
 
 use super::usage::usage_report;
 use meta::Node;
@@ -13,7 +13,7 @@ const ROWS: u32 = 100;
 /// Interval between checks whether this node has become the leader.
 const LEADER_INTERVAL: Duration = Duration::from_secs(2);
 
-const MIN_INTERVAL: Duration = Duration::from_secs(15);
+const MIN_INTERVAL: Duration = Duration::from_secs(5);
 const MAX_INTERVAL: Duration = Duration::from_secs(600);
 
 /// The next update waits this multiple of the last update's duration, within the two limits above.
@@ -26,6 +26,7 @@ pub async fn run(node: Node) {
         node.pause(interval).await;
         if !node.directory().is_leader() {
             node.usage.gauges.lock().clear();
+            *node.usage.near_quota.lock() = UsageReport::default();
             rendered_indexes = None;
             interval = LEADER_INTERVAL;
             continue;
@@ -35,8 +36,9 @@ pub async fn run(node: Node) {
         // The local indexes do not show the changes in other sets.
         if rendered_indexes != Some(applied) || node.has_sets() {
             match usage_report(&node, None, ROWS).await {
-                Ok(report) => {
-                    *node.usage.gauges.lock() = render(&report);
+                Ok(rows) => {
+                    *node.usage.gauges.lock() = render(&rows.largest);
+                    *node.usage.near_quota.lock() = rows.near_quota;
                     rendered_indexes = Some(applied);
                 }
                 Err(error) => {

@@ -72,7 +72,7 @@ async fn measure(node: &Node) -> Result<SpaceMeasurement, Error> {
     let mut measurement = SpaceMeasurement::default();
     measurement.began = node.time();
     confirm_all_partitions(node).await?;
-    measurement.sizes = usage_report(node, None, 1).await?.total;
+    measurement.sizes = usage_report(node, None, 1).await?.largest.total;
     let expected = add_chunk_maps(node, &mut measurement).await?;
     let deleted = deleted_blobs(node).await?;
 

@@ -11,31 +11,37 @@ use std::{cmp::Reverse, collections::BTreeMap};
 
 const PAGE_BUCKETS: u32 = 1000;
 
-/// The `limit` largest accounts and buckets of the cluster, or of one account.
+/// Two selections from all accounts and buckets.
+pub(crate) struct UsageRows {
+    pub(crate) largest: UsageReport,
+    /// It has only rows, and no sums.
+    pub(crate) near_quota: UsageReport,
+}
+
+/// Selects up to `limit` accounts and buckets of the cluster, or of one account.
 pub(crate) async fn usage_report(
     node: &Node,
     account: Option<&AccountName>,
     limit: u32,
-) -> Result<UsageReport, Error> {
+) -> Result<UsageRows, Error> {
     let mut ranking = Ranking::new(limit);
     match account {
         Some(account) => rank_buckets_of(node, account, &mut ranking).await?,
         None => rank_all_buckets(node, &mut ranking).await?,
     }
-    let mut report = node.run_long_read(move || Ok(ranking.finish())).await?;
-    let names: Vec<AccountName> = report.accounts.iter().map(|row| row.account.clone()).collect();
+    let names: Vec<AccountName> = ranking.accounts.keys().cloned().collect();
     let lookup = KeyLookup::<AccountName, _> {
         slot: |name| name.slot(),
         request: |name| PartitionRead::Account(name.clone()),
         read: read::account_quota,
     };
     let quotas = look_up_keys(node, names, lookup).await?;
-    for (row, quota) in report.accounts.iter_mut().zip(quotas) {
+    for (row, quota) in ranking.accounts.values_mut().zip(quotas) {
         if let Some(quota) = quota {
             row.set_quota(quota);
         }
     }
-    Ok(report)
+    node.run_long_read(move || Ok(ranking.finish())).await
 }
 
 async fn rank_all_buckets(node: &Node, ranking: &mut Ranking) -> Result<(), Error> {
@@ -109,12 +115,14 @@ struct Ranking {
     limit: usize,
     accounts: BTreeMap<AccountName, AccountUsage>,
     buckets: Vec<BucketUsage>,
+    near_quota: UsageReport,
 }
 
 impl Ranking {
     fn new(limit: u32) -> Self {
         let limit = limit.clamp(1, MAX_USAGE_ROWS) as usize;
-        Self { limit, accounts: BTreeMap::new(), buckets: Vec::new() }
+        let near_quota = UsageReport::default();
+        Self { limit, accounts: BTreeMap::new(), buckets: Vec::new(), near_quota }
     }
 
     fn add(&mut self, buckets: Vec<BucketUsage>) {
@@ -123,6 +131,10 @@ impl Ranking {
             let account = entry.or_insert_with(|| AccountUsage::new(bucket.account.clone()));
             account.buckets += 1;
             account.sizes += bucket.sizes;
+            let is_near = bucket.sizes.is_near_quota(bucket.quota_bytes, bucket.quota_objects);
+            if is_near && self.near_quota.buckets.len() < self.limit {
+                self.near_quota.buckets.push(bucket.clone());
+            }
             self.buckets.push(bucket);
         }
         if self.buckets.len() >= 2 * self.limit {
@@ -138,18 +150,22 @@ impl Ranking {
         self.buckets.truncate(self.limit);
     }
 
-    fn finish(mut self) -> UsageReport {
+    fn finish(mut self) -> UsageRows {
         self.keep_largest_buckets();
         let mut report = UsageReport::default();
         for account in self.accounts.into_values() {
             report.total += account.sizes;
             report.account_count += 1;
             report.bucket_count += account.buckets;
+            let is_near = account.sizes.is_near_quota(account.quota_bytes, account.quota_objects);
+            if is_near && self.near_quota.accounts.len() < self.limit {
+                self.near_quota.accounts.push(account.clone());
+            }
             report.accounts.push(account);
         }
         report.accounts.sort_by_key(|account| Reverse(account.sizes.total_bytes()));
         report.accounts.truncate(self.limit);
         report.buckets = self.buckets;
-        report
+        UsageRows { largest: report, near_quota: self.near_quota }
     }
 }

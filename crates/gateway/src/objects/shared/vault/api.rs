@@ -26,7 +26,7 @@ pub struct VaultApi {
     /// The URL, without a slash at the end.
     base: String,
     token_file: PathBuf,
-    token: Renewable<String>,
+    pub token: Renewable<String>,
     /// The servers to which a redirect may take the token.
     servers: Vec<Uri>,
     network: OutboundNetwork,
