@@ -258,6 +258,15 @@ impl Survey {
         }
     }
 
+    /// Whether some objects are known to have no redundancy left. A lower bound can count one failing volume twice, as
+    /// down and as damaged, so it needs as many faulty volumes as a policy has parity.
+    pub(crate) fn is_at_risk(&self, health: &Health) -> bool {
+        let mut faulty = self.damaged_volumes();
+        faulty.extend(self.volumes().filter(|it| it.is_off(self.time)).map(|it| it.id));
+        let mut weakest = health.policies.iter().filter(|row| row.now.losses < 1);
+        health.exact || weakest.any(|row| faulty.len() as i32 >= row.at_best)
+    }
+
     fn new_disk_losses(&self) -> i32 {
         let default = self.map.policy(self.goals().resolve(&self.map.default_policy));
         default.map_or(0, |policy| self.disk_losses_with(&policy.name, policy.method, &[]))

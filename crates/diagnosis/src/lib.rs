@@ -57,9 +57,9 @@ mod workers;
 mod tests;
 
 pub use advice::{
-    Advice, BriefReport, Context, Headline, Note, PolicyRow, RecoveryProgress, RecoveryReport,
-    RecoveryStep, SafetyLevel, SpeedReport, Step, Topic, UnregisteredServer, Wording, advice,
-    note_heading, pass_counts, problem_lines, problem_text, volume_state,
+    Advice, BriefReport, Context, Headline, Impact, Note, PolicyRow, RecoveryProgress,
+    RecoveryReport, RecoveryStep, SafetyLevel, SpeedReport, Step, Topic, UnregisteredServer,
+    Wording, advice, note_heading, pass_counts, problem_lines, problem_text, volume_state,
 };
 pub use explain::{Explanation, UsableChunks};
 pub use finding::{
@@ -67,7 +67,7 @@ pub use finding::{
     text::{Part, Text},
 };
 pub use gateway_workers::GatewayWorker;
-pub use goal::{GoalPlan, GoalRequest, GoalStatus};
+pub use goal::{GoalPlan, GoalRefusal, GoalRemedy, GoalRequest, GoalStatus};
 pub use health::{DomainHealth, Health, PolicyHealth, Room, Verdict};
 pub use links::{FaultyLink, LinkFault, link_warnings};
 pub use node_hosts::{is_loopback, nodes_left, possible_hosts};

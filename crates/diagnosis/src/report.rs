@@ -6,7 +6,7 @@ pub use facts::{Facts, Records};
 
 use crate::{
     Advice, Finding, Health, Kind, List, Note, PolicyRow, Severity, Step, Survey, Verdict,
-    advice::{Situation, replication},
+    advice::{Context, Impact, Situation, replication},
 };
 use facts::{all_problems, remove_link_symptoms};
 use serde::Serialize;
@@ -37,12 +37,14 @@ impl State {
         }
     }
 
-    fn of(health: &Health, problems: &[Finding], notes: &[Note]) -> Self {
+    fn of(survey: &Survey, health: &Health, context: &Context<'_>, notes: &[Note]) -> Self {
         let is_critical = |problem: &Finding| problem.severity() == Severity::Critical;
         match health.verdict {
-            _ if problems.iter().any(is_critical) => Self::Critical,
-            Verdict::Lost { .. } | Verdict::Reduced { survives: ..1 } => Self::Critical,
-            _ if !problems.is_empty() => Self::Degraded,
+            _ if context.all.iter().any(is_critical) => Self::Critical,
+            _ if context.is_only_paused() && survey.uncounted() == 0 => Self::Attention,
+            Verdict::Lost { .. } => Self::Critical,
+            Verdict::Reduced { survives: ..1 } if survey.is_at_risk(health) => Self::Critical,
+            _ if context.all.iter().any(Finding::is_problem) => Self::Degraded,
             Verdict::Unknown { .. } => Self::Degraded,
             _ if notes.iter().any(Note::is_task) => Self::Attention,
             Verdict::Reduced { .. } => Self::Attention,
@@ -64,6 +66,8 @@ pub struct Report {
     pub advice: Advice,
     /// The overall state.
     pub state: State,
+    /// The worst effect of a finding on clients.
+    pub impact: Option<Impact>,
     /// The most urgent step, with which the verdict ends. It has no full stop.
     pub next: Option<String>,
     /// Whether all records could be read.
@@ -104,8 +108,10 @@ impl Report {
         let advice = Advice { verdict: situation.verdict(), notes: situation.notes() };
         let next = situation.next_step().map(|step| step.render(options));
         let steps = situation.steps();
-        let state = State::of(&health, &problems, &advice.notes);
-        Self { health, warnings, problems, advice, state, next, is_complete: true, steps }
+        let context = Context { now: health.time, all: &all };
+        let state = State::of(survey, &health, &context, &advice.notes);
+        let impact = context.impacts().min();
+        Self { health, warnings, problems, advice, state, impact, next, is_complete: true, steps }
     }
 
     /// The findings of all lists, each once.

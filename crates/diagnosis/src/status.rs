@@ -40,10 +40,20 @@ pub struct NodeFacts {
     pub host: String,
     /// Why it cannot write or upload its audit log.
     pub audit_trouble: Option<String>,
+    /// Why the receivers of its alerts and heartbeats keep failing.
+    pub alert_failures: Vec<String>,
     /// The gateways' checks of their Vaults.
     pub vaults: Vec<VaultStatus>,
     /// The workers in gateways.
     pub gateway_workers: Vec<GatewayWorker>,
+    /// The gateways' own checks, by the gateway's name.
+    pub gateway_checks: std::collections::BTreeMap<String, model::GatewayChecks>,
+    /// How long it has been running.
+    pub uptime_seconds: u64,
+    /// The size of its disk in bytes.
+    pub disk_capacity: u64,
+    /// The inline objects that its packer has found corrupt.
+    pub corrupt_small_objects: u64,
     /// The gateways that report a stall.
     pub stalled_gateways: Vec<String>,
     /// The largest lead of a partition's log time, in microseconds.

@@ -1,6 +1,7 @@
 //! Tests of the problem rules, on synthetic cluster maps and reports.
 
 mod disks;
+mod early;
 mod goals;
 mod health;
 mod hosts;

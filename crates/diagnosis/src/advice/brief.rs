@@ -21,10 +21,13 @@ pub struct BriefReport {
     pub free: u64,
     /// How many of these disks may fail, whichever they are. `None` unless all objects are known to be readable.
     pub losses_survived: Option<usize>,
-    /// What intact objects survive, and the step that improves it. `None` if objects may lack chunks.
+    /// What intact objects survive, and the step that improves it. `None` if objects may lack chunks, or if clients are
+    /// affected by a finding.
     pub safety: Option<Note>,
     /// That Cairn is rebuilding lost data, or looking for it. `None` also if the repairs cannot run.
     pub repairs: Option<Note>,
+    /// The site's roles, and an unfinished upgrade.
+    pub notices: Vec<Note>,
     /// The age of the metadata's last backup.
     pub backup: Note,
     /// What the loss of a single server's system disk would cost, unless that disk holds too many of the objects.
@@ -41,11 +44,14 @@ impl BriefReport {
         let losses = usize::try_from(report.health.disk_losses()).unwrap_or(0);
         let is_intact = matches!(verdict, Verdict::Whole { .. } | Verdict::Empty);
         let may_lack_objects = report.has(Kind::ObjectsLost)
+            || report.has(Kind::SmallObjectsCorrupt)
             || report.has(Kind::Recovering)
             || report.has(Kind::MetadataRolledBack);
         let is_about_system_disk = |warning: &&Finding| {
             matches!(warning, Finding::MetadataCopies { further_disks: 0.., .. })
         };
+        let is_notice =
+            |it: &&Finding| matches!(it.kind(), Kind::SiteRole | Kind::UpgradeUnfinished);
         let is_about_secret = |warning: &&Finding| matches!(warning, Finding::SecretShares { .. });
         let up = survey.volumes().filter(|volume| volume.liveness == Liveness::Up);
         let capacity = model::Capacity::of(up.filter(|volume| !survey.is_drained_trial(volume)));
@@ -55,7 +61,9 @@ impl BriefReport {
             capacity: capacity.total,
             free: capacity.free,
             losses_survived: (report.health.is_readable() && !may_lack_objects).then_some(losses),
-            safety: is_intact.then(|| safety_note(survey, report, disks, losses)),
+            notices: report.warnings.iter().filter(is_notice).map(Finding::note).collect(),
+            safety: (is_intact && report.impact.is_none())
+                .then(|| safety_note(survey, report, disks, losses)),
             repairs: repairs_note(report),
             backup: backup_note(&report.health),
             system_disk: report.warnings.iter().find(is_about_system_disk).map(Finding::note),

@@ -1,6 +1,7 @@
 //! The verdict of a [`Report`] in a few plain words, with a level for its sign and color.
 
-use crate::{Finding, Kind, Report, Verdict, words::format_count};
+use super::Impact;
+use crate::{Finding, Kind, Report, State, Verdict, words::format_count};
 use model::Worker;
 
 /// How urgent a [`Headline`] is.
@@ -44,7 +45,12 @@ impl Headline {
 impl Report {
     /// The most urgent thing that the verdict says.
     pub fn headline(&self) -> Headline {
-        if let Some(headline) = self.unavailability() {
+        let is_lost = matches!(self.health.verdict, Verdict::Lost { .. });
+        if is_lost && self.state == State::Attention {
+            let meaning = "The host still serves. While it is off, some objects cannot be read.";
+            return Headline::new(SafetyLevel::Warning, "Paused: a host may be off", meaning);
+        }
+        if let Some(headline) = self.unavailability().or_else(|| self.impact_headline()) {
             return headline;
         }
         let tasks = self.tasks().count() as u64;
@@ -61,6 +67,9 @@ impl Report {
             _ if tasks > 0 => {
                 let text = format!("Attention: {} to check", format_count(tasks, "thing"));
                 Headline::new(SafetyLevel::Warning, text, "No object is known to be damaged.")
+            }
+            Verdict::Empty if self.health.new_disk_losses < 1 && self.shared_disk().is_none() => {
+                self.intact(Some(0))
             }
             Verdict::Empty => self.intact(None),
             Verdict::Whole { .. } => self.intact(Some(self.health.disk_losses())),
@@ -90,6 +99,20 @@ impl Report {
         Some(Headline::new(SafetyLevel::Danger, text, meaning))
     }
 
+    /// The headline if clients cannot do something, although the chunks of all objects may be there.
+    fn impact_headline(&self) -> Option<Headline> {
+        let impact = self.impact?;
+        let (text, meaning) = impact.words();
+        Some(match (self.state, self.health.verdict) {
+            (State::Critical, Verdict::Reduced { survives: ..1 }) if !impact.stops_reads() => {
+                Headline::new(SafetyLevel::Danger, format!("{text}, data at risk"), meaning)
+            }
+            (State::Critical, _) => Headline::new(SafetyLevel::Danger, text, meaning),
+            _ if impact == Impact::Connections => Headline::new(SafetyLevel::Danger, text, meaning),
+            _ => Headline::new(SafetyLevel::Warning, text, meaning),
+        })
+    }
+
     fn reduced(&self, survives: i32) -> Headline {
         let state = match survives {
             _ if self.is_rebuilding() => "Rebuilding",
@@ -101,7 +124,9 @@ impl Report {
             let text =
                 if self.health.exact { text } else { format!("{state}: redundancy in doubt") };
             let meaning = "All objects are readable, but some may not survive another lost disk.";
-            return Headline::new(SafetyLevel::Danger, text, meaning);
+            let is_known = self.state == State::Critical;
+            let level = if is_known { SafetyLevel::Danger } else { SafetyLevel::Warning };
+            return Headline::new(level, text, meaning);
         }
         let text = match self.shared_disk() {
             Some(_) => format!("{state}: less redundancy"),
@@ -177,6 +202,9 @@ impl Report {
             entry.worker == Worker::Repair
                 && (entry.paused_until.is_some() || entry.trouble.is_some())
         });
-        !(is_held || self.has(Kind::RepairsPaused) || self.has(Kind::RepairsWithoutVolume))
+        !(is_held
+            || self.has(Kind::RepairFailing)
+            || self.has(Kind::RepairsPaused)
+            || self.has(Kind::RepairsWithoutVolume))
     }
 }

@@ -20,6 +20,7 @@ impl Situation<'_> {
             .or_else(|| self.finding_step())
             .or_else(|| self.worst_warning_step(Finding::is_problem))
             .or_else(|| self.step_of(Kind::HostNeeded))
+            .or_else(|| self.step_of(Kind::RepairFailing))
             .or_else(|| self.step_of(Kind::RepairsWaiting))
             .or_else(|| self.worst_warning_step(|_| true))
     }
@@ -51,6 +52,7 @@ impl Situation<'_> {
         let hosts = Vec::from_iter(self.down_hosts.iter().map(|host| host.name));
         match self.health.verdict {
             Verdict::Lost { metachunks: 0 } => self.step_of(Kind::KeysLost),
+            _ if self.context.is_only_paused() => None,
             Verdict::Lost { .. } => Some(lost_objects_step(&hosts)),
             _ => self.context.has(Kind::ObjectsLost).then(|| lost_objects_step(&hosts)),
         }

@@ -1,5 +1,6 @@
 //! The words for a finding, and the forms in which front ends get them.
 
+use super::Impact;
 use crate::{Finding, Kind, List, Severity, Text};
 use model::VolumeId;
 use serde::Serialize;
@@ -21,6 +22,16 @@ impl<'a> Context<'a> {
     pub(crate) fn has(&self, kind: Kind) -> bool {
         self.of_kind(kind).next().is_some()
     }
+
+    /// The effects of all findings on clients.
+    pub(crate) fn impacts(&self) -> impl Iterator<Item = Impact> {
+        self.all.iter().filter_map(|finding| finding.wording(self).impact)
+    }
+
+    /// Whether a host is paused and nothing has failed. The census counts its chunks as missing, but it still serves them.
+    pub(crate) fn is_only_paused(&self) -> bool {
+        self.has(Kind::HostPaused) && !self.all.iter().any(Finding::is_problem)
+    }
 }
 
 /// The words for a finding.
@@ -35,7 +46,7 @@ pub struct Wording {
     /// What the verdict says after "Next:" if this finding is the most urgent. Without it, the finding never is.
     pub short: Option<Text>,
     /// What clients cannot do now, for the headline.
-    pub impact: Option<&'static str>,
+    pub impact: Option<Impact>,
 }
 
 impl Wording {
@@ -61,7 +72,7 @@ impl Wording {
     }
 
     /// Sets what clients cannot do now.
-    pub fn impact(self, impact: &'static str) -> Self {
+    pub fn impact(self, impact: Impact) -> Self {
         Self { impact: Some(impact), ..self }
     }
 

@@ -1,6 +1,6 @@
 //! Renders the state of replication as text.
 
-use super::{Note, Wording, note};
+use super::{Impact, Note, Wording, note};
 use crate::{
     Text,
     finding::text::text,
@@ -8,7 +8,7 @@ use crate::{
 };
 use model::{
     AccountName, ContainerName, FailureReason, PauseReason, ReplicationFailure, ReplicationStatus,
-    text::shell_word,
+    sites::MirrorRole, text::shell_word,
 };
 
 const LABEL: &str = "sites";
@@ -159,6 +159,50 @@ pub fn worker_paused() -> Note {
 pub fn overdue(account: &AccountName, bucket: &ContainerName) -> Note {
     let text = format!("no gateway has taken up the replication of {account}/{bucket}");
     note(LABEL, text, "check that a gateway of this release is running".to_owned())
+}
+
+pub(super) fn site_role(
+    role: MirrorRole,
+    accounts: &[AccountName],
+    silence: Option<u64>,
+) -> Wording {
+    let accounts = match accounts {
+        [account] => format!("account {account}"),
+        _ => format_count(accounts.len() as u64, "account"),
+    };
+    let contact = silence.map_or("none".to_owned(), |it| format!("{} ago", format_duration(it)));
+    let text = match role {
+        MirrorRole::Replica => {
+            format!(
+                "replica of {accounts}: it takes no writes; last contact of a source: {contact}"
+            )
+        }
+        MirrorRole::Preparing => format!("source of {accounts}, preparing a switch"),
+        _ => format!("source of {accounts}"),
+    };
+    Wording::new("role", text)
+}
+
+pub(super) fn mirror_stopped(account: &AccountName, remote: &str, role: MirrorRole) -> Wording {
+    let wording = |state: &str| Wording::new("role", format!("account {account} is {state}"));
+    let [name, remote] = [account.as_str(), remote].map(shell_word);
+    match role {
+        MirrorRole::Fenced => wording("fenced at this site, because the other site has taken over")
+            .urgent_step(text!(
+                Say "send the clients to the other site, and make this one its replica with ",
+                Run "replication accept --all --from {remote} -a {name}"
+            ))
+            .impact(Impact::Fenced),
+        MirrorRole::Drill => {
+            wording("in a drill, and receives no changes from its source").step(text!(
+                Say "end the drill, and discard its changes, with ",
+                Run "replication accept --all --from {remote} -a {name} --discard"
+            ))
+        }
+        _ => wording("being switched to the other site, and takes no writes")
+            .step(account_status_step(account))
+            .impact(Impact::SomeUploads),
+    }
 }
 
 /// Keeps the first notes about replication, and counts the rest.

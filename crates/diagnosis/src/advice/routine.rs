@@ -94,9 +94,7 @@ pub(super) fn backup_note(health: &Health) -> Note {
         return note("backup", text.to_owned(), None);
     }
     let worker = health.workers.iter().find(|entry| entry.worker == Worker::Backup);
-    let Some((backed_up_at, period)) =
-        worker.and_then(|worker| worker.proof.zip(worker.period_seconds))
-    else {
+    let Some(backed_up_at) = worker.and_then(|worker| worker.proof) else {
         // No next step: a new cluster has no backup yet, and needs no action.
         let text = "no backup of the metadata is known yet; `cairn worker run backup` stores one";
         return note("backup", text.to_owned(), None);
@@ -109,12 +107,6 @@ pub(super) fn backup_note(health: &Health) -> Note {
         let step = "check the clock; if it is right, run `cairn worker run backup`";
         return note("backup", text, step.to_owned());
     }
-    // Overdue after two periods; times are in microseconds.
-    let is_overdue = health.time.saturating_sub(backed_up_at) / 2_000_000 > period;
-    let step = is_overdue.then(|| "run `cairn worker run backup`".to_owned());
-    note(
-        "backup",
-        format!("the metadata was backed up {}", age_text(health.time, backed_up_at)),
-        step,
-    )
+    let text = format!("the metadata was backed up {}", age_text(health.time, backed_up_at));
+    note("backup", text, None)
 }

@@ -1,6 +1,6 @@
 //! The sentences of the verdict on a cluster's data: whether all objects are readable, and which failures they survive.
 
-use super::{Situation, safety::HostLoss, tolerance_text};
+use super::{Impact, Situation, safety::HostLoss, tolerance_text};
 use crate::{
     Finding, Kind, Verdict,
     outage::SetOutage,
@@ -42,6 +42,9 @@ impl Situation<'_> {
 
     fn state(&self) -> String {
         let mut state = String::new();
+        if let Some(impact) = self.context.impacts().min() {
+            state = format!("{} ", impact.words().1);
+        }
         if self.context.has(Kind::MetadataRolledBack) {
             state += "The metadata was rolled back, so later objects are missing. ";
         }
@@ -49,6 +52,10 @@ impl Situation<'_> {
             state += "A part of the store is stalled, so requests may fail. ";
         }
         state += &self.data();
+        let is_protected = matches!(self.health.verdict, Verdict::Whole { survives: 1.. });
+        if is_protected && self.health.new_disk_losses < 1 && !self.context.has(Kind::SharedDisk) {
+            state += " New objects would not survive the loss of a disk.";
+        }
         if self.health.waiting > 0
             && matches!(self.health.verdict, Verdict::Whole { .. } | Verdict::Reduced { .. })
         {
@@ -70,6 +77,10 @@ impl Situation<'_> {
             Verdict::Lost { metachunks: 0 } => {
                 "Some objects cannot be read: they are encrypted, and their key is lost.".to_owned()
             }
+            Verdict::Lost { .. } if self.context.is_only_paused() => {
+                "A paused host still serves its chunks. While it is off, some objects cannot be read."
+                    .to_owned()
+            }
             Verdict::Lost { .. } if self.awaits_volumes() => {
                 "Some objects cannot be read, because not all volumes are back since the restore."
                     .to_owned()
@@ -81,6 +92,9 @@ impl Situation<'_> {
             // A repair reads the chunks, so it can find a loss that the census does not know of.
             _ if health.has(Kind::ObjectsLost) => {
                 "Some objects may be unreadable: their repair found too few chunks.".to_owned()
+            }
+            _ if self.context.has(Kind::SmallObjectsCorrupt) => {
+                "The data of some small objects is corrupt.".to_owned()
             }
             Verdict::Unknown { uncounted: 0 } => {
                 format!("It is not known yet whether all objects are readable: {pending}.")
@@ -122,7 +136,8 @@ impl Situation<'_> {
         let has = |kind| self.context.has(kind);
         let may_lack_objects = has(Kind::MetadataRolledBack) || has(Kind::Recovering);
         let objects = if may_lack_objects { "known objects" } else { "objects" };
-        let state = if self.has_stall() { "stored" } else { "readable" };
+        let stops_reads = self.has_stall() || self.context.impacts().any(Impact::stops_reads);
+        let state = if stops_reads { "stored" } else { "readable" };
         format!("All {objects} are {state}")
     }
 

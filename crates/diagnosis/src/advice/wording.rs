@@ -3,7 +3,7 @@
 //! A sentence names whole commands and settings, never a flag alone, because the console and alerts show it too.
 
 use super::{
-    Context, Wording,
+    Context, Impact, Wording,
     goals::goal_text,
     replication::{self, Route},
     volume_arguments, volume_label, volume_list, volumes,
@@ -22,10 +22,11 @@ use crate::{
         format_method, format_number, format_silent_node,
     },
 };
-use model::{Failures, PolicyName, Worker};
+use model::{AccountName, ContainerName, Failures, PolicyName, Worker, text::shell_word};
 use std::collections::BTreeMap;
 
 const CHECK_NODES: &str = "check the metadata nodes";
+const MAKE_SPACE: &str = "add disks or delete objects";
 
 impl Finding {
     /// The words for this finding.
@@ -78,7 +79,9 @@ impl Finding {
             Self::NodeSilent { address, in_outage: true, .. } => {
                 problem(format_silent_node(address) + ", and its replica set has no majority").short(CHECK_NODES)
             }
-            Self::NodeSilent { why, .. } => problem(why.as_str()).short(CHECK_NODES),
+            Self::NodeSilent { address, why, .. } => {
+                problem(why.as_str()).short(format!("start the metadata node {address}, or check its network"))
+            }
             Self::NodeNotReady { node, address, why } | Self::NodeStalled { node, address, why } => {
                 problem(format!("metadata node {node} ({address}) is not ready: {why}")).short(CHECK_NODES)
             }
@@ -103,7 +106,7 @@ impl Finding {
             Self::NoLeader { partition } => {
                 problem(format!("partition {partition} has no leader")).short(CHECK_NODES)
             }
-            Self::NoVolumes {} => problem(NO_VOLUMES).short("add volumes"),
+            Self::NoVolumes {} => problem(NO_VOLUMES).short("add volumes").impact(Impact::Uploads),
             Self::VolumeDown { volume, why } => problem(format!("{volume} is down{}", after_colon(why.as_deref()))),
             Self::VolumeUnheard { volume, unheard, nodes } => {
                 problem(format!("{unheard} of {nodes} metadata nodes have had no heartbeat from {volume} yet"))
@@ -117,7 +120,8 @@ impl Finding {
                 Wording { short: volumes::make_space_step(context), ..problem(format!("{volume} is full: {why}")) }
             }
             Self::StoreFull { part, frees_space } => {
-                Wording { short: volumes::make_space_step(context), ..problem(store_full(*part, *frees_space)) }
+                let impact = if matches!(part, FullPart::Partitions(_)) { Impact::SomeUploads } else { Impact::Uploads };
+                Wording { short: volumes::make_space_step(context), ..problem(store_full(*part, *frees_space)) }.impact(impact)
             }
             Self::FreeingSpace {} => problem("Cairn is freeing the space of deleted data and of the metadata's log")
                 .short("wait up to two minutes, while Cairn frees space"),
@@ -130,7 +134,8 @@ impl Finding {
                 problem(volumes::not_empty(volume, progress, *partitions))
             }
             Self::PolicyUnwritable { uses, is_for_small, why } => {
-                problem(unwritable_text(uses.as_deref(), *is_for_small, why)).short("add volumes")
+                let impact = if uses.is_none() && !is_for_small { Impact::Uploads } else { Impact::SomeUploads };
+                problem(unwritable_text(uses.as_deref(), *is_for_small, why)).short("add volumes").impact(impact)
             }
             Self::RepairsWaiting { metachunks } => {
                 problem(format!("the lost chunks of {} wait for repair", format_metachunks(*metachunks)))
@@ -277,6 +282,11 @@ impl Finding {
                         See "cluster lost", Say " lists"
                     ))
             }
+            Self::SmallObjectsCorrupt { objects } => {
+                Wording::new("small", format!("the data of {} is corrupt", format_count(*objects, "small object")))
+                    .urgent_step("upload the objects that the metadata nodes' logs name again, and delete their corrupt versions")
+                    .impact(Impact::CorruptObjects)
+            }
             Self::MetadataRolledBack { volumes } => {
                 let ids = volume_arguments(volumes);
                 let text = format!(
@@ -316,6 +326,7 @@ impl Finding {
                         Say "bring back the disks that have failed, or free space on them; give up a dead data disk with ",
                         Run "volume rebuild VOLUME"
                     ))
+                    .impact(Impact::Uploads)
             }
             Self::ClockOverdue { bucket } => {
                 let text = format!(
@@ -323,6 +334,12 @@ impl Finding {
                      store was down or its clock jumped ahead"
                 );
                 problem(text).urgent_step(confirm_clock_step())
+            }
+            Self::CertificateInvalid { gateway, path, expired } => {
+                let state = if *expired { "has expired" } else { "is not valid yet, or the clock is wrong" };
+                Wording::new("https", format!("the certificate of gateway {gateway} {state}"))
+                    .urgent_step(renew_certificate_step(path))
+                    .impact(Impact::Connections)
             }
             Self::DeclarationsUnapplied { daemon, declarations } => {
                 let text = format!("{daemon} has not applied all its declarations: {}", declarations.join("; "));
@@ -375,9 +392,11 @@ impl Finding {
                     .step("check those disks, and keep a copy of the secret on another machine")
             }
             Self::AuditLogFailing { node, reason } => Wording::new("audit", format!("metadata node {node}: {reason}"))
-                .step("check the file and the bucket in the node's [audit] settings"),
+                .step(audit_log_step("node")),
+            Self::AlertsFailing { node, reason } => Wording::new("alerts", format!("metadata node {node} {reason}"))
+                .step(text!(Say "check the receiver, and its URL in the node's settings; ", Run "alert test", Say " tries it")),
             Self::VaultFailing { vault, gateway, reason } => {
-                Wording::new("vault", format!("gateway {gateway}: Vault {vault} {reason}")).step(
+                Wording::new("vault", format!("gateway {gateway}: Vault {vault} {reason}")).impact(Impact::VaultKeys).step(
                     "unseal or start Vault, or correct the gateway's [[vault]] settings or token_file; until then, \
                      requests under its keys can fail",
                 )
@@ -459,12 +478,109 @@ impl Finding {
             }
             Self::MoveStuck { partition, reason } => {
                 Wording::new("metadata", format!("the move of partition {partition} is held up: {reason}"))
-                    .step(text!(See "member list", Say " shows the nodes and their free space"))
+                    .step(text!(
+                        Say "start the metadata nodes that are down, or free space on their disks; ",
+                        See "member list", Say " shows both"
+                    ))
+            }
+            Self::CertificateExpiring { gateway, path, seconds } => {
+                let text = format!("the certificate of gateway {gateway} expires in {}", format_duration(*seconds));
+                Wording::new("https", text).urgent_step(renew_certificate_step(path))
+            }
+            Self::FileRejected { gateway, reason } => {
+                Wording::new("files", format!("gateway {gateway} cannot load a file: {reason}"))
+                    .step("correct the file; until then, the gateway uses the last contents that it could load")
+            }
+            Self::OidcFailing { gateway, reason } => {
+                Wording::new("oidc", format!("gateway {gateway} cannot read the keys of the OIDC provider {reason}"))
+                    .step("check the provider, and the gateway's [[oidc]] settings")
+                    .impact(Impact::Logins)
+            }
+            Self::GatewayAuditLogFailing { gateway, reason } => Wording::new("audit", format!("gateway {gateway}: {reason}"))
+                .step(audit_log_step("gateway")),
+            Self::KeyExpiring { key, user, seconds } => {
+                let end = match seconds {
+                    0 => "has expired".to_owned(),
+                    _ => format!("expires in {}", format_duration(*seconds)),
+                };
+                Wording::new("keys", format!("access key {key} of {user} was used this week, and {end}")).step(text!(
+                    Say "extend it with ", Run "key set {key} --expires TIME",
+                    Say ", or give its clients a new key and run ", Run "key delete {key}"
+                ))
+            }
+            Self::FullSoon { seconds } => {
+                let text = format!("at the recent rate, the store is full in {}", format_duration(*seconds));
+                Wording::new("space", text).urgent_step(MAKE_SPACE)
+            }
+            Self::VolumesFilling { volumes, inodes } => {
+                let resource = if *inodes { "inodes (`df -i`)" } else { "space" };
+                Wording::new("space", format!("less than 10% of the {resource} is left on {}", volume_list(volumes)))
+                    .urgent_step(MAKE_SPACE)
+            }
+            Self::NodeDiskFilling { node, room } => {
+                let text = format!("metadata node {node} accepts only deletes after another {}", format_bytes(*room));
+                Wording::new("space", text).step("free some space on the disk of its data directory")
+            }
+            Self::NearQuota { account, bucket, used, quota, of_objects } => {
+                let owner = bucket.as_ref().map_or(format!("account {account}"), |it| format!("bucket {account}/{it}"));
+                let [used, quota] = match of_objects {
+                    true => [*used, *quota].map(|objects| format_count(objects, "object")),
+                    false => [*used, *quota].map(format_bytes),
+                };
+                Wording::new("quota", format!("{owner} has {used}, and a quota of {quota}"))
+                    .step(text!(Say "delete objects, or raise the quota with ") + quota_command(account, bucket.as_ref(), *of_objects))
+            }
+            Self::EventsBlocking { account } => {
+                let limit = format_number(MAX_ACCOUNT_EVENTS);
+                Wording::new("events", format!("account {account} has reached its limit of {limit} undelivered events"))
+                    .urgent_step("repair or speed up its webhooks, or remove the notifications of its busiest buckets")
+                    .impact(Impact::WritesWait)
+            }
+            Self::LifecycleFailing { account, bucket, failed } => {
+                let text = format!("{} failed in the last lifecycle pass of {account}/{bucket}", format_count(*failed, "action"));
+                Wording::new("lifecycle", text)
+                    .step("remove the cause, which the gateway's log names, or change the rules; Cairn tries again within an hour")
+            }
+            Self::JobsNotTaken { jobs } => {
+                let text = format!("no gateway runs the lifecycle rules, notifications or replication of buckets: {jobs} overdue");
+                Wording::new("jobs", text).step("start a gateway that serves S3, or see its log")
+            }
+            Self::DrainStuck { volumes } => {
+                let ids = volume_arguments(volumes);
+                Wording::new("drain", format!("no other volume takes the remaining chunks of {}", volume_list(volumes)))
+                    .step(text!(Say "add or unlock volumes, or free space on them; ", Run "volume unlock {ids}", Say " ends the drain"))
+            }
+            Self::RepairFailing { reason } => Wording::new("repairs", format!("repairs fail again and again: {reason}"))
+                .urgent_step("see the logs of the metadata nodes, and check the disks that they name"),
+            Self::MirrorStopped { account, remote, role } => replication::mirror_stopped(account, remote, *role),
+            Self::SourceSilent { account, remote, seconds } => {
+                let text = format!(
+                    "this replica of account {account} has not heard from its source for {}, and takes no writes",
+                    format_duration(*seconds)
+                );
+                let account = shell_word(account.as_str());
+                Wording::new("role", text).urgent_step(text!(
+                    Say "check the site of remote {remote}; if it is lost, run ", Run "replication failover -a {account}"
+                ))
+            }
+            Self::ReplicationNotCompared { account, bucket, seconds } => {
+                let text = format!("{account}/{bucket} was not compared with its target for {}", format_duration(*seconds));
+                let [account, bucket] = [account.as_str(), bucket.as_str()].map(shell_word);
+                Wording::new("sites", text).step(text!(Say "run ", Run "replication verify {bucket} -a {account}"))
             }
             Self::NotChecked { what } => {
                 Wording::new("unchecked", format!("could not be read, so findings may be missing: {}", what.join(", ")))
             }
 
+            Self::SiteRole { role, accounts, silent_seconds } => replication::site_role(*role, accounts, *silent_seconds),
+            Self::UpgradeUnfinished { level, supported } => {
+                Wording::new("upgrade", format!("the cluster is at feature level {level}, and level {supported} is available"))
+                    .step(text!(Say "once all daemons run the new release and you will not roll back, run ", Run "cluster upgrade"))
+            }
+            Self::EventsDropped { account, bucket, dropped } => {
+                let events = format_count(*dropped, "event");
+                Wording::new("events", format!("{account}/{bucket} has lost {events} while a webhook was dead"))
+            }
             Self::SharedDisk { all: true, .. } => {
                 let text = "all volumes are on one disk: fine for a trial, but if that disk fails, all data is lost";
                 Wording::new("disks", text).step(
@@ -559,6 +675,26 @@ fn store_full(part: FullPart, frees_space: bool) -> String {
 fn worker_paused(worker: Worker, time_left: &str) -> Wording {
     Wording::new("worker", format!("the {worker} worker is paused for another {time_left}"))
         .step(text!(Run "worker set {worker} --resume", Say " resumes it"))
+}
+
+fn audit_log_step(daemon: &str) -> String {
+    format!(
+        "check the file and the bucket in the {daemon}'s [audit] settings; this warning ends once a change is logged again"
+    )
+}
+
+fn renew_certificate_step(path: &str) -> String {
+    format!("write a renewed certificate into {path}; the gateway loads it within 10 seconds")
+}
+
+fn quota_command(account: &AccountName, bucket: Option<&ContainerName>, of_objects: bool) -> Text {
+    let account = shell_word(account.as_str());
+    match (bucket.map(|bucket| shell_word(bucket.as_str())), of_objects) {
+        (Some(bucket), false) => text!(Run "bucket set {bucket} -a {account} --quota SIZE"),
+        (Some(bucket), true) => text!(Run "bucket set {bucket} -a {account} -p quota-count=NUMBER"),
+        (None, false) => text!(Run "account set {account} --quota SIZE"),
+        (None, true) => text!(Run "account set {account} -p swift:x-account-quota-count=NUMBER"),
+    }
 }
 
 fn confirm_clock_step() -> Text {

@@ -9,7 +9,7 @@ use crate::{
 };
 use model::{
     AccountName, ContainerName, Failures, Method, NodeId, PartitionId, PauseReason, PolicyName,
-    ReplicationFailure, SetId, VolumeId, Worker,
+    ReplicationFailure, SetId, VolumeId, Worker, sites::MirrorRole,
 };
 use serde::Serialize;
 use std::{collections::BTreeMap, path::PathBuf};
@@ -126,6 +126,8 @@ findings! {
 
     /// Encrypted versions are lost, because no key of the cluster opens them.
     KeysLost = "keys_lost", Critical, Warnings, Step { versions: u64 }
+    /// The inline data of small objects does not match their hashes.
+    SmallObjectsCorrupt = "small_objects_corrupt", Critical, Warnings, Step { objects: u64 }
     /// Volumes remember starts or changes that the metadata does not. Garbage collection keeps all orphan chunks.
     MetadataRolledBack = "metadata_rolled_back", Critical, Warnings, Step { volumes: Vec<VolumeId> }
     /// Requests wait at a gateway, and none of them makes progress. A gateway is named by its host and first port.
@@ -136,6 +138,8 @@ findings! {
     MetadataNotCopied = "metadata_not_copied", Problem, Warnings, Step { reason: String }
     /// A retention, a lifecycle rule or an expiry in `ACCOUNT/BUCKET` has waited over a day for a confirmed clock.
     ClockOverdue = "clock_overdue", Problem, Warnings, Step { bucket: String }
+    /// A gateway's HTTPS certificate has `expired`, or is not valid yet.
+    CertificateInvalid = "certificate_invalid", Problem, Warnings, Step { gateway: String, path: String, expired: bool }
     /// A daemon has started without some of its declarations in effect. Each has a sentence with its file and line.
     DeclarationsUnapplied = "declarations_unapplied", Problem, Warnings, Step {
         daemon: String, declarations: Vec<String>
@@ -169,6 +173,8 @@ findings! {
     SecretNotShared = "secret_not_shared", Warning, Warnings, Step { reason: String }
     /// The metadata node at an address cannot write or upload its audit log.
     AuditLogFailing = "audit_log_failing", Warning, Warnings, Step { node: String, reason: String }
+    /// The metadata node at an address keeps failing to send alerts or heartbeats.
+    AlertsFailing = "alerts_failing", Warning, Warnings, Step { node: String, reason: String }
     /// A gateway finds a Vault sealed or unreachable, or its token rejected.
     VaultFailing = "vault_failing", Warning, Warnings, Step { vault: String, gateway: String, reason: String }
     /// A gateway's token for a Vault ends within a week, and no renewal extends it.
@@ -210,9 +216,53 @@ findings! {
     SetIncomplete = "set_incomplete", Warning, Warnings, Step { set: u32 }
     /// The move of a partition to another replica set cannot proceed.
     MoveStuck = "move_stuck", Warning, Warnings, Step { partition: u32, reason: String }
+    /// A gateway's HTTPS certificate expires in `seconds`.
+    CertificateExpiring = "certificate_expiring", Warning, Warnings, Step { gateway: String, path: String, seconds: u64 }
+    /// A gateway cannot load a file with a certificate, a token or a secret.
+    FileRejected = "file_rejected", Warning, Warnings, Step { gateway: String, reason: String }
+    /// A gateway cannot read the keys of an OIDC provider.
+    OidcFailing = "oidc_failing", Warning, Warnings, Step { gateway: String, reason: String }
+    /// A separate gateway cannot write or upload its audit log.
+    GatewayAuditLogFailing = "audit_log_failing", Warning, Warnings, Step { gateway: String, reason: String }
+    /// An access key that is in use expires in `seconds`, or has expired if that is 0.
+    KeyExpiring = "key_expiring", Warning, Warnings, Step { key: String, user: String, seconds: u64 }
+    /// At the recent rate, the volumes are full in `seconds`.
+    FullSoon = "full_soon", Warning, Warnings, Step { seconds: u64 }
+    /// Volumes have less than a tenth of their bytes or `inodes` left.
+    VolumesFilling = "full_soon", Warning, Warnings, Step { volumes: Vec<VolumeId>, inodes: bool }
+    /// A metadata node has only `room` bytes above its reserve.
+    NodeDiskFilling = "node_disk_filling", Warning, Warnings, Step { node: NodeId, room: u64 }
+    /// An account, or one of its buckets, has used 90% of a quota of bytes or of objects.
+    NearQuota = "near_quota", Warning, Warnings, Step {
+        account: AccountName, bucket: Option<ContainerName>, used: u64, quota: u64, of_objects: bool
+    }
+    /// An account has as many undelivered events as it may have.
+    EventsBlocking = "events_blocking", Warning, Warnings, Step { account: AccountName }
+    /// Actions of a bucket's last lifecycle pass have failed.
+    LifecycleFailing = "lifecycle_failing", Warning, Warnings, Step { account: AccountName, bucket: ContainerName, failed: u64 }
+    /// No gateway takes the due jobs of buckets.
+    JobsNotTaken = "jobs_not_taken", Warning, Warnings, Step { jobs: u64 }
+    /// The chunks of draining volumes cannot move.
+    DrainStuck = "drain_stuck", Warning, Warnings, Step { volumes: Vec<VolumeId> }
+    /// Repairs fail again and again.
+    RepairFailing = "repair_failing", Warning, Warnings, Step { reason: String }
+    /// This site is fenced, in a drill, or in a switch that has stopped the writes.
+    MirrorStopped = "mirror_stopped", Warning, Warnings, Step { account: AccountName, remote: String, role: MirrorRole }
+    /// A replica has not heard from its source for `seconds`.
+    SourceSilent = "source_silent", Warning, Warnings, Step { account: AccountName, remote: String, seconds: u64 }
+    /// A bucket was not compared with its target for `seconds`.
+    ReplicationNotCompared = "replication_not_compared", Warning, Warnings, Step {
+        account: AccountName, bucket: ContainerName, seconds: u64
+    }
     /// Some records could not be read, so the report may lack findings.
     NotChecked = "not_checked", Warning, Warnings, NoStep { what: Vec<&'static str> }
 
+    /// The role of this site for mirrored accounts. At a replica, a source has been silent for up to `silent_seconds`.
+    SiteRole = "site_role", Note, Warnings, NoStep { role: MirrorRole, accounts: Vec<AccountName>, silent_seconds: Option<u64> }
+    /// A metadata node supports a higher feature level than the cluster has.
+    UpgradeUnfinished = "upgrade_unfinished", Note, Warnings, Step { level: u32, supported: u32 }
+    /// Events of a bucket were dropped while its webhook was dead.
+    EventsDropped = "events_dropped", Note, Warnings, NoStep { account: AccountName, bucket: ContainerName, dropped: u64 }
     /// Several volumes, or `all`, are on one disk, and fail together.
     SharedDisk = "shared_disk", Note, Warnings, Step { volumes: Vec<VolumeId>, all: bool }
     /// Another code meets a goal, and the disks would hold at least 10 % more bytes of objects.

@@ -2,10 +2,11 @@
 
 use crate::{
     Finding, Kind, RecoveryStep, Survey, daemon_findings, replication_warnings,
-    rules::daemons::service_findings,
+    rules::{daemons::service_findings, early},
 };
 use model::{
-    Job, PartitionId, ReplicationStatus, SetsReport, clock::ClockSteps, sites::AccountMirror,
+    AccessKey, Job, PartitionId, ReplicationStatus, SetsReport, SpaceForecast, UsageReport,
+    clock::ClockSteps, sites::AccountMirror,
 };
 use std::collections::BTreeMap;
 
@@ -31,6 +32,12 @@ pub struct Records {
     pub mirrors: Vec<AccountMirror>,
     /// The jobs of buckets.
     pub jobs: Vec<Job>,
+    /// When the volumes will be full.
+    pub forecast: Option<SpaceForecast>,
+    /// Accounts and buckets, among them those that are near their quotas.
+    pub near_quota: UsageReport,
+    /// The access keys that expire.
+    pub keys: Vec<AccessKey>,
     /// The replica sets.
     pub sets: SetsReport,
     /// From [`crate::declarations::warnings`].
@@ -88,6 +95,7 @@ impl Facts {
                 .push(Finding::AccountMirrorFailed { account: mirror.account.clone(), problem });
         }
         findings.extend(records.jobs.iter().filter_map(Finding::of_events));
+        findings.extend(early::findings(&self.survey, records));
         findings.extend(Finding::of_sets(&records.sets));
         findings.extend(records.declarations.iter().cloned());
         let lacks_leader =

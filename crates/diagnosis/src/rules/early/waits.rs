@@ -1,0 +1,59 @@
+//! Work that would wait without end.
+
+use super::{DAY, SECOND, uptime};
+use crate::{Finding, Records, RepairStatus, Survey, leaders};
+use model::{Administrative, JobKind, Worker};
+
+/// How long a job may be due while no gateway runs jobs. A restart of the only gateway takes less.
+const MAX_WAIT_WITHOUT_GATEWAY: u64 = 15 * SECOND;
+
+/// Fewer failed repairs may be those of a volume that has just gone down.
+const MIN_FAILED_REPAIRS: u64 = 10;
+
+pub(super) fn jobs_not_taken(survey: &Survey, records: &Records) -> Option<Finding> {
+    let has_gateway = survey.nodes.iter().any(|node| !node.facts.gateway_workers.is_empty());
+    let max_wait = if has_gateway { DAY } else { MAX_WAIT_WITHOUT_GATEWAY };
+    let of_buckets = records.jobs.iter().map(|job| match job.kind {
+        JobKind::Lifecycle => (Worker::Lifecycle, job.due),
+        JobKind::Notifications => (Worker::Notifications, job.due),
+    });
+    // An idle replication becomes due with its first change.
+    let of_sources = records.sources.iter().map(|source| {
+        (Worker::Replication, source.due.map(|due| due.max(source.behind_since.unwrap_or(0))))
+    });
+    let is_overdue = |(worker, due): &(Worker, Option<u64>)| {
+        let wait = due.map_or(0, |due| survey.time.saturating_sub(due));
+        wait.min(uptime(survey)) > max_wait && survey.settings.pause(*worker, survey.time).is_none()
+    };
+    let jobs = of_buckets.chain(of_sources).filter(is_overdue).count() as u64;
+    (jobs > 0).then_some(Finding::JobsNotTaken { jobs })
+}
+
+/// A drain whose last passes have moved nothing, and have left chunks behind.
+pub(super) fn stuck_drain(survey: &Survey) -> Option<Finding> {
+    let last = survey.worker(Worker::Moves).last?;
+    let draining = survey.volumes().filter(|it| it.administrative == Administrative::Draining);
+    let volumes = Vec::from_iter(draining.map(|it| it.id).filter(|id| survey.load(*id).chunks > 0));
+    let is_stuck = last.stuck > 0 && last.moved == 0 && !volumes.is_empty();
+    is_stuck.then_some(Finding::DrainStuck { volumes })
+}
+
+/// Repairs that keep failing, for another cause than those that have problems of their own.
+pub(super) fn failing_repair(survey: &Survey) -> Option<Finding> {
+    let is_failing = |repairs: &&RepairStatus| {
+        let has_problem =
+            repairs.without_target + repairs.unreadable > 0 || repairs.paused.is_some();
+        let is_stuck = repairs.postponed > 0 && repairs.bytes_per_second == 0;
+        is_stuck && repairs.failed >= MIN_FAILED_REPAIRS && !has_problem
+    };
+    let leaders = leaders(&survey.nodes);
+    let repairs = leaders.values().filter_map(|(_, replica)| replica.repairs.as_ref());
+    let reason = repairs.filter(is_failing).find_map(|repairs| repairs.trouble.clone())?;
+    Some(Finding::RepairFailing { reason })
+}
+
+pub(super) fn unfinished_upgrade(survey: &Survey) -> Option<Finding> {
+    let supported = survey.nodes.iter().map(|node| node.highest_level).max()?;
+    let level = leaders(&survey.nodes).values().map(|(_, replica)| replica.level).min()?;
+    (level < supported).then_some(Finding::UpgradeUnfinished { level, supported })
+}
