@@ -1,8 +1,9 @@
 //! The command lines of the daemons: which groups of flags each accepts. `config` declares the flags.
 
 use crate::config::{
-    AuditFlags, ChunkFlags, ClusterFlags, GatewayFlags, HttpFlags, LimitsFlags, MetaFlags,
-    MetadataFlags, MetricsFlags, MinioStore, NewBucketFlags, S3Flags, ServerFlags, TransferFlags,
+    AlertFlags, AuditFlags, ChunkFlags, ClusterFlags, GatewayFlags, HttpFlags, LimitsFlags,
+    MetaFlags, MetadataFlags, MetricsFlags, MinioStore, NewBucketFlags, S3Flags, ServerFlags,
+    TransferFlags,
 };
 use clap::Args;
 use std::path::PathBuf;
@@ -62,6 +63,8 @@ pub struct ServerArgs {
     pub metrics: MetricsFlags,
     #[command(flatten)]
     pub audit: AuditFlags,
+    #[command(flatten)]
+    pub alerts: AlertFlags,
 }
 
 /// `cairn gateway`.
@@ -115,6 +118,8 @@ pub struct MetaArgs {
     pub metrics: MetricsFlags,
     #[command(flatten)]
     pub audit: AuditFlags,
+    #[command(flatten)]
+    pub alerts: AlertFlags,
 }
 
 /// `cairn chunk`.

@@ -7,7 +7,7 @@ const MIN_WRAPPED_LINE_LEN: usize = 80;
 /// The headings of `cairn --help`, with their commands.
 pub(super) const GROUPS: [(&str, &[&str]); 8] = [
     ("Files", &["ls", "cp", "mv", "rm", "find", "share"]),
-    ("Check", &["status"]),
+    ("Check", &["status", "alert"]),
     ("Run", &["server", "meta", "chunk", "gateway", "ready"]),
     ("Data", &["bucket", "object", "account", "storage-policy", "import", "replication", "remote"]),
     ("Access", &["user", "key", "iam", "kms", "apply", "console", "secret"]),

@@ -74,7 +74,7 @@ pub use replication::{ReplicationAction, ReplicationCommand, StartArgs};
 pub use s3_url::parse_with_urls;
 pub use s3_url::{BucketNames, NoBuckets, UrlLine, refuse_two_files, refuse_urls_as_paths};
 pub use server_summary::with_server_summary;
-pub use status::StatusCommand;
+pub use status::{AlertAction, AlertCommand, StatusCommand};
 pub use transfer::{GetArgs, PutArgs, RangeArg, TreeArgs};
 pub use user::{ConsoleCommand, UserAccess, UserAction, UserCommand, UserKeyArgs, UserSelector};
 
@@ -146,6 +146,8 @@ pub enum Command {
     Files(FileCommand),
     /// Show whether the data is safe, and what to do if not
     Status(StatusCommand),
+    /// Test the alerts that the store sends
+    Alert(AlertCommand),
     /// Run metadata, storage and gateway in one process
     Server(Box<ServerArgs>),
     /// Run a metadata node

@@ -1,7 +1,7 @@
-//! The arguments of `cairn status`.
+//! The arguments of `cairn status` and `cairn alert`.
 
 use super::ConnectionArgs;
-use clap::Args;
+use clap::{Args, Subcommand};
 
 /// `cairn status`.
 #[derive(Debug, Args)]
@@ -17,4 +17,27 @@ Example: cairn status")]
 pub struct StatusCommand {
     #[command(flatten)]
     pub access: ConnectionArgs,
+}
+
+/// `cairn alert`.
+#[derive(Debug, Args)]
+pub struct AlertCommand {
+    #[command(flatten)]
+    pub access: ConnectionArgs,
+    #[command(subcommand)]
+    pub action: AlertAction,
+}
+
+/// The commands for alerts.
+#[derive(Debug, Subcommand)]
+pub enum AlertAction {
+    /// Make the store send a test alert and a heartbeat
+    #[command(after_help = "\
+Each running server or metadata node uses its own --alert-url and --heartbeat-url. The command shows
+whether the receivers accepted the requests: check yourself that the message reaches a person.
+
+The exit code is 1 if a request failed or a node did not respond, and 2 if no node has a URL.
+
+Example: cairn alert test")]
+    Test,
 }

@@ -36,6 +36,7 @@ pub async fn run(command: Command, output: Output) -> anyhow::Result<Exit> {
     match command {
         Command::Files(command) => return Box::pin(files::run(command, output)).await,
         Command::Status(command) => return admin::status::run(command, output).await,
+        Command::Alert(command) => return admin::alert::run(command, output).await,
         Command::Account(command) => return account::run(command, output).await,
         Command::Container(command) => return container::run(command, output).await,
         Command::Object(command) => return object::run(command, output).await,

@@ -214,6 +214,7 @@ impl ServerSettings {
                 section.join,
                 cluster,
                 &s3,
+                args.alerts.over(file.alerts).settings()?,
             )?,
             metadata_lag: section.metadata_lag.unwrap_or_default().0,
             listeners: ListenAddresses {
@@ -384,6 +385,7 @@ impl MetaSettings {
                 section.join,
                 cluster,
                 &args.new_buckets.over(file.s3),
+                args.alerts.over(file.alerts).settings()?,
             )?,
         })
     }

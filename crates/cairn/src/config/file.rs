@@ -1,6 +1,7 @@
 //! The settings file. Unknown keys are rejected, so that a misspelt setting is noticed.
 
 use super::{
+    alerts::AlertSection,
     audit::AuditSection,
     cluster::ClusterSection,
     daemons::{ChunkSection, MetaSection, ServerSection},
@@ -24,6 +25,7 @@ use std::path::Path;
 #[serde(deny_unknown_fields, default)]
 pub struct SettingsFile {
     pub log: LogSection,
+    pub alerts: AlertSection,
     pub audit: AuditSection,
     pub metrics: MetricsSection,
     pub cluster: ClusterSection,
@@ -78,6 +80,7 @@ impl SettingsFile {
     pub fn flags() -> Vec<(&'static str, Vec<(&'static str, clap::Arg)>)> {
         vec![
             ("log", LogSection::flags()),
+            ("alerts", AlertSection::flags()),
             ("audit", AuditSection::flags()),
             ("metrics", MetricsSection::flags()),
             ("cluster", ClusterSection::flags()),
@@ -118,5 +121,6 @@ pub fn bare_duration_warnings(text: &str) -> Vec<String> {
 }
 
 fn may_have_secrets(line: &str) -> bool {
-    !line.starts_with('#') && ["webhook", "oidc", "vault"].iter().any(|name| line.contains(name))
+    let names = ["webhook", "oidc", "vault", "alert", "heartbeat"];
+    !line.starts_with('#') && names.iter().any(|name| line.to_lowercase().contains(name))
 }

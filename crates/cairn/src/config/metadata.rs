@@ -1,7 +1,7 @@
 //! The `[metadata]` section: the metadata service of `cairn server` and `cairn meta`.
 
 use super::{
-    ByteSize, TimeSpan,
+    AlertSettings, ByteSize, TimeSpan,
     cluster::ClusterSection,
     policy,
     s3::S3Section,
@@ -201,6 +201,7 @@ pub struct MetadataSettings {
     join: Vec<String>,
     cluster: ClusterSection,
     private_buckets: bool,
+    pub alerts: AlertSettings,
 }
 
 impl MetadataSettings {
@@ -212,12 +213,13 @@ impl MetadataSettings {
         join: Vec<String>,
         cluster: ClusterSection,
         s3: &S3Section,
+        alerts: AlertSettings,
     ) -> anyhow::Result<Self> {
         let default_policy = section.default_policy.as_deref().unwrap_or(default_policy).parse()?;
         policy::check_exists(&default_policy, &policies)?;
         section.check()?;
         let private_buckets = s3.has_private_buckets();
-        Ok(Self { section, default_policy, policies, join, cluster, private_buckets })
+        Ok(Self { section, default_policy, policies, join, cluster, private_buckets, alerts })
     }
 
     /// The default policy, if the operator has set one.
@@ -266,7 +268,8 @@ impl MetadataSettings {
     /// The sections, as TOML, that a joining machine receives.
     fn shared_settings(&self, partitions: u32) -> String {
         let s3 = if self.private_buckets { "[s3]\nprivate_buckets = true\n\n" } else { "" };
-        [self.cluster.shared_settings(), s3, &self.section.shared_settings(partitions)].concat()
+        let metadata = self.section.shared_settings(partitions);
+        [&self.alerts.shared_settings(), self.cluster.shared_settings(), s3, &metadata].concat()
     }
 
     /// A metadata node's configuration: its defaults, overridden by the operator's settings.

@@ -4,6 +4,7 @@
 //! macro in `section`, validates them, and converts them to the configuration of the crate that uses them.
 //! `file` reads the file, and `daemons` combines the sections for each daemon.
 
+mod alerts;
 mod audit;
 mod cluster;
 mod daemons;
@@ -31,6 +32,7 @@ mod vault;
 mod volume;
 mod volume_patterns;
 
+pub use alerts::{AlertFlags, AlertSettings, SecretUrl};
 pub use audit::{AuditFlags, AuditSettings};
 pub use cluster::{ClusterFlags, TlsMode};
 pub use daemons::{

@@ -1,6 +1,7 @@
 //! `cairn server`: every role in one process, over one data directory.
 
 use super::{
+    alerts::Alerts,
     audit_log::DaemonAudit,
     auto_upgrade, copies,
     data_dir::DataDir,
@@ -141,8 +142,20 @@ pub async fn run(
     let copy_settings = copies::settings(&config, &server, shares.clone());
     let copier = node.map(|node| node.start_copies(copy_settings)).transpose()?;
 
+    let own_node = node.map(|_| &address).into_iter();
+    let addresses: Vec<_> = own_node.chain(config.metadata.join()).cloned().collect();
+    let new_client = || {
+        let client = Client::builder().seeds(addresses.clone()).access_key(key.clone());
+        client.connector(shared_connector.clone()).build()
+    };
+    let (packer_client, worker_client) = (new_client()?, new_client()?);
+    let alerts = node.map(|node| Alerts::new(node, worker_client.clone(), &config.metadata.alerts));
+
     let pool = HttpPool::new(shared_connector.clone(), &key);
-    let routes = node.cloned().map_or_else(Routes::default, upkeep::routes);
+    let routes = match node.zip(alerts.as_ref()) {
+        Some((node, alerts)) => upkeep::routes(node.clone()).add_service(alerts.service()),
+        None => Routes::default(),
+    };
     let routes = routes.add_service(server.grpc_service(pool.clone()));
     let handler = server.http_handler(keys.capabilities.clone()).with_memory(memory);
     let handler = Arc::new(transport::Relay { handler, pool });
@@ -172,18 +185,13 @@ pub async fn run(
     };
     let app = process::with_tls(app, &keys.secret, older_callers.clone())?;
     connector.add(address.clone(), app.clone());
-    let own_node = node.map(|_| &address).into_iter();
-    let addresses: Vec<_> = own_node.chain(config.metadata.join()).cloned().collect();
-    let new_client = || {
-        let client = Client::builder().seeds(addresses.clone()).access_key(key.clone());
-        client.connector(shared_connector.clone()).build()
-    };
-    let (packer_client, worker_client) = (new_client()?, new_client()?);
     let packing = node.map(|node| PackerTask::start(node, packer_client, config.metadata.packer()));
     let stop = StopSignal::draining(config.shutdown_timeout);
     let mut process = DaemonProcess::start(listener, app, stop.clone())?;
     let stop_roles = StopSignal::new();
-    let workers = node.map(|node| meta::spawn_workers(node, worker_client, &stop_roles));
+    let workers = node
+        .zip(alerts)
+        .map(|(node, alerts)| meta::spawn_workers(node, worker_client, alerts, &stop_roles));
     let directory =
         DirectoryConnection::new(shared_connector.clone(), key.clone(), addresses.clone());
     let directory = directory.with_volumes(server.volumes().clone());

@@ -20,7 +20,7 @@ fn readers(header: &str) -> &'static [&'static str] {
         Some("audit" | "metrics") => &["gateway", "meta", "server"],
         Some("s3") if header == "[s3]" => &["gateway", "meta", "server"],
         Some("gateway" | "s3" | "oidc" | "vault") => &["gateway", "server"],
-        Some("metadata" | "policy") => &["meta", "server"],
+        Some("alerts" | "metadata" | "policy") => &["meta", "server"],
         _ => &DAEMONS,
     }
 }

@@ -12,6 +12,8 @@ use tokio::time::Instant;
 /// The reports that a node holds.
 #[derive(Default)]
 pub struct Reports {
+    /// Why the receivers of this process's alerts keep failing, by what they get.
+    pub alert_failures: Mutex<BTreeMap<&'static str, String>>,
     pub gateways: gateways::GatewayStatuses,
     pub links: links::LinkReports,
     pub remotes: remotes::RemoteReports,

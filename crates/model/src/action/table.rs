@@ -251,6 +251,7 @@ actions! {
     CairnSetWorker "cairn:SetWorker" cairn(Service);
     CairnShowClaim "cairn:ShowClaim" cairn(Service);
     CairnShowUser "cairn:ShowUser" cairn(Service);
+    CairnTestAlerts "cairn:TestAlerts" cairn(Service);
     CairnUnfence "cairn:Unfence" cairn(Service);
     CairnUpdateAccount "cairn:UpdateAccount" cairn(Account).swift("POST");
 

@@ -24,6 +24,7 @@ pub use error::{ApiError, ApiErrorKind, ApiResult};
 pub use internet::Internet;
 pub(crate) use listing::Required;
 pub use listing::{ListEntry, ListMarker, ListPage, ListQuery, parse_listing};
+pub use proxy::basic_authorization;
 pub use request::{ApiRequest, ByteStream};
 pub use response::{ApiResponse, MAX_XML_BYTES};
 pub use throttle::Throttle;

@@ -30,12 +30,17 @@ pub(super) fn parse_url(text: &str) -> ApiResult<(Uri, Option<HeaderValue>)> {
     if credentials.is_empty() {
         return Ok((url, None));
     }
+    Ok((url, Some(basic_authorization(credentials).ok_or_else(invalid)?)))
+}
+
+/// The header value for a URL's `USER[:PASSWORD]`, which is percent-encoded.
+pub fn basic_authorization(credentials: &str) -> Option<HeaderValue> {
     let (user, password) = credentials.split_once(':').unwrap_or((credentials, ""));
     let decoded = Vec::from_iter(percent_decode_str(&format!("{user}:{password}")));
     let basic = format!("Basic {}", BASE64_STANDARD.encode(decoded));
-    let mut authorization = HeaderValue::try_from(basic).map_err(|_| invalid())?;
+    let mut authorization = HeaderValue::try_from(basic).ok()?;
     authorization.set_sensitive(true);
-    Ok((url, Some(authorization)))
+    Some(authorization)
 }
 
 /// Asks the proxy at the other end of `io` for a tunnel to `address`. Returns the status of its response.

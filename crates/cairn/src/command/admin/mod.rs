@@ -1,5 +1,6 @@
 //! The commands that operate a cluster: status and health, members, volumes, policies and background work.
 
+pub mod alert;
 mod clock;
 pub mod cluster;
 pub mod garbage;
