@@ -26,8 +26,9 @@ def advised(path: str) -> Iterator[None]:
         yield
     except Error as error:
         advice = _advice(error)
-        if advice and advice not in str(error):
+        if advice and not error._has_path:
             error.args = (f"{path}: {error}; {advice}",)
+            error._has_path = True
         raise
 
 

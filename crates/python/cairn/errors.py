@@ -12,6 +12,8 @@ class Error(Exception):
     kind: str = "internal"
     # Whether the message already says to check the credentials, or the network.
     _has_advice: bool = False
+    # Whether the file system has added the path and its own advice to the message.
+    _has_path: bool = False
 
 
 class Invalid(Error, ValueError):
