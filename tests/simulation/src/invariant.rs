@@ -34,6 +34,7 @@ pub mod no_resurrection;
 pub mod null_version;
 pub mod numbered_versions;
 pub mod object_lock;
+pub mod one_report;
 pub mod orphan_parts;
 pub mod pack_usage;
 pub mod queued;
@@ -162,6 +163,8 @@ pub enum Invariant {
     AtomicRenames = 50,
     /// 51: a replica has each renamed object under at least one name.
     MirroredRenames = 51,
+    /// 52: all renderings of a cluster's health agree.
+    OneReport = 52,
 }
 
 impl fmt::Display for Invariant {

@@ -145,7 +145,10 @@ impl ScriptedCluster {
     /// # Panics
     /// The directory has no leader.
     pub async fn survey(&self) -> Survey {
-        self.client.cluster().count(CENSUS_TIMEOUT).await.expect("the cluster responds")
+        let survey = self.client.cluster().count(CENSUS_TIMEOUT).await;
+        let survey = survey.expect("the cluster responds");
+        self.observer.check_renderings(&survey);
+        survey
     }
 
     /// The health after a new [census](Self::survey).

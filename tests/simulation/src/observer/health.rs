@@ -4,9 +4,10 @@ use super::{MAX_CHUNK_BYTES, Observer, State, VolumeLocation, chunk_at};
 use crate::invariant::{
     Invariant,
     health_tolerance::{self, Chunk, HealthQuery, OnDisk},
-    redundancy,
+    one_report, redundancy,
 };
 use chunk::files::VolumePaths;
+use diagnosis::{Facts, Records, Report, Survey};
 use kvstore::Read;
 use model::Extent;
 use operator::Health;
@@ -71,6 +72,15 @@ impl Observer {
             query: state.losses.begin_query(state.now_micros),
             at_micros: state.now_micros,
             requests_census,
+        }
+    }
+
+    /// Compares the renderings of the report on a survey.
+    pub fn check_renderings(&self, survey: &Survey) {
+        let (survey, records) = (survey.clone(), Records::default());
+        let report = Report::new(&Facts { survey, records, lacks_majority: false }, "");
+        if let Some(message) = one_report::check(&report) {
+            self.report_violation(Invariant::OneReport, message);
         }
     }
 

@@ -33,6 +33,7 @@ impl WorkloadClient {
                 cluster.survey().await
             };
             if let Ok(survey) = survey {
+                observer.check_renderings(&survey);
                 observer.check_health_report(&pending, &survey.health());
             }
             let pause = self.rng.lock().within(millis.clone());

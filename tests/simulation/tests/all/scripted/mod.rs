@@ -1,5 +1,6 @@
 //! Scripts of faults and waits, in which the product's timers run in simulated time.
 
+mod advice;
 mod clocks;
 mod consensus;
 mod expiry;
