@@ -123,7 +123,8 @@ fn unwritable_policy_is_a_problem_while_a_container_uses_it() {
     let status: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert!(output.code == Some(1) && has_problem(&status, "policy_unwritable"), "{status}");
     assert!(status["problems"].to_string().contains("EC63"), "{status}");
-    cluster.store.cli(&["container", "set", "archive", "--policy", "EC42"]).ok();
+    let step = cluster.store.follow("policy_unwritable");
+    step.run_with("bucket set", &[("POLICY", "EC42")]).until_healthy();
     assert_eq!(check_status(&cluster).code, Some(0));
 }
 
@@ -182,7 +183,7 @@ fn lost_objects_are_listed() {
     assert_eq!((lost.len(), name("account"), name("container")), (1, "default".into(), "c".into()));
     assert_eq!(name("object"), "lost");
     assert!(lost[0]["version"].is_u64(), "{lost:?}");
-    cluster.store.cli(&["object", "delete", "c", "lost"]).ok();
-    cluster.store.cli(&["cluster", "status", "--wait", "60s"]).ok();
+    let delete = || drop(cluster.store.cli(&["object", "delete", "c", "lost"]).ok());
+    cluster.store.follow("objects_lost").by_hand("delete those", delete).until_healthy();
     assert!(cluster.store.cli(&["cluster", "lost", "--json"]).lines().is_empty());
 }

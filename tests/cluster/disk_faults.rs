@@ -177,8 +177,10 @@ fn full_cluster_is_reported_and_accepts_writes_soon_after_deletes() {
     assert!(is_intact(&stored[0]));
 
     let delete: Vec<_> = ["object", "delete", "stones"].into_iter().map(str::to_owned).collect();
-    let every_second_object = stored.iter().step_by(2).cloned();
-    store.cli(&delete.into_iter().chain(every_second_object).collect::<Vec<_>>()).ok();
+    let delete = || drop(store.cli(&[delete, stored].concat()).ok());
+    let of_volume = store.follow("volume_full");
+    store.follow("store_full").by_hand("delete objects", delete).until_healthy();
+    of_volume.by_hand("delete objects", || ()).until_healthy();
     eventually("uploads succeed again", TIMEOUT, || (put("again").code == Some(0)).then_some(()));
     assert!(is_intact("again"));
     assert_eq!(server.stop().code(), Some(0));
@@ -253,7 +255,8 @@ fn another_program_that_fills_the_metadata_disk_blocks_uploads_and_loses_no_obje
     assert_eq!(store.cli(&["cluster", "status", "--check"]).code, Some(1));
     put().assert_error_with_notes(1, &["accepts only deletes"]);
     NumberedObject::check(&scene, &store.client(TIMEOUT), &objects);
-    std::fs::remove_file(&filler).unwrap();
+    let free_space = || std::fs::remove_file(&filler).unwrap();
+    store.follow("node_disk_low").by_hand("free some space", free_space).until_healthy();
     wait_for_upload();
 
     // Without any space, a delete may fail and stop the node.

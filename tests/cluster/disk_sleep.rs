@@ -22,13 +22,17 @@ fn start_sleeping(scene: &Scene, last_volume: &Path) -> (Daemon, Store) {
     let store = Store { credentials: server.ready()["credentials"].as_str().unwrap().into() };
     let file = scene.file("from", &seeded_bytes(1, 300_000)).display().to_string();
     store.cli(&["object", "put", "--create-bucket", "stones", "before", &file]).ok();
+    wait_until_asleep(&store);
+    (server, store)
+}
+
+fn wait_until_asleep(store: &Store) {
     eventually("all volumes sleep, although health is polled", TIMEOUT, || {
         let health = store.cli(&["cluster", "health", "--json"]).json();
         let warnings = health["warnings"].as_array().unwrap();
         let asleep = warnings.iter().find(|warning| warning["kind"] == "disks_asleep")?;
         (asleep["volumes"].as_array().unwrap().len() == 6).then_some(())
     });
-    (server, store)
 }
 
 #[test]
@@ -37,6 +41,8 @@ fn a_proof_wakes_the_disks_and_finds_what_they_lost_while_asleep() {
     let (_server, store) = start_sleeping(&scene, &scene.path("v6"));
     let status = String::from_utf8(store.cli(&["cluster", "status"]).ok().stdout).unwrap();
     assert!(status.contains("Sleeping disks were not checked."), "{status}");
+    store.follow("disks_asleep").run("cluster health").until_healthy();
+    wait_until_asleep(&store);
 
     std::fs::rename(scene.path("v1"), scene.path("unmounted")).unwrap();
     std::fs::create_dir(scene.path("v1")).unwrap();

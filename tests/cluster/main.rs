@@ -11,6 +11,7 @@
 
 mod activity;
 mod activity_totals;
+mod advice;
 mod apply;
 mod cli;
 mod cluster_status;

@@ -196,6 +196,18 @@ fn forget_metadata_nodes(store: &std::path::Path) {
 }
 
 #[test]
+fn a_provider_that_responds_again_ends_the_problem() {
+    let scene = Scene::new();
+    let mut provider = TestProvider::start(&scene);
+    let config = METADATA.to_owned() + &provider.volume_config("one", "key");
+    let (_server, shell) = TestShell::start_named(&scene, "store", &config);
+    shell.store.wait_until_healthy();
+    provider.daemon.freeze();
+    let step = shell.store.follow("bucket_trouble");
+    step.by_hand("check the provider", || provider.daemon.signal(Signal::CONT)).until_healthy();
+}
+
+#[test]
 fn unresponsive_emptied_or_foreign_provider_bucket_causes_no_deletion_or_repair() {
     let scene = Scene::new();
     let mut provider = TestProvider::start(&scene);

@@ -1,5 +1,6 @@
 //! Starts daemons and clients for the tests, and injects faults.
 
+mod advice;
 mod cli;
 mod cluster;
 mod copies;

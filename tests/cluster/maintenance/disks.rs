@@ -129,10 +129,13 @@ fn only_a_mounted_disk_replaces_a_volume_that_is_marked_out() {
         "the empty mount point became a volume"
     );
 
-    std::fs::remove_dir(&volumes[2]).unwrap();
-    let disk = TestMount::new(&scene, "c", 256);
-    assert_eq!(disk.path(), volumes[2]);
-    server.reload(&volumes);
+    let mut disk = None;
+    let mount_new_disk = || {
+        std::fs::remove_dir(&volumes[2]).unwrap();
+        assert_eq!(disk.insert(TestMount::new(&scene, "c", 256)).path(), volumes[2]);
+        server.reload(&volumes);
+    };
+    store.follow("disk_needed").by_hand("mount", mount_new_disk).until_healthy();
     server.wait_until_up(3);
     wait_until_settled(&scene, store, &volumes);
     check_objects(&scene, store, 0..20);

@@ -102,8 +102,9 @@ fn a_rebalance_spreads_the_objects_of_one_host_over_new_ones() {
     run(store, &format!("volume unlock {}", new_volumes.join(" "))).ok();
     let mut download = scene.run(client.get_object(&account, &container, &object)).unwrap();
     let first = scene.run(download.try_next()).unwrap().unwrap();
-    run(store, "worker set moves --resume").ok();
-    run(store, "rebalance --wait 50s").ok();
+    let crowded = store.follow("crowded");
+    store.follow("worker_paused").run("worker set moves").until_healthy();
+    crowded.run("rebalance").until_healthy();
     assert!([first, scene.run(download.bytes()).unwrap()].concat() == large);
     wait_until_settled(&scene, store, &volumes);
     run(store, "cluster health --without host0").ok();

@@ -76,7 +76,8 @@ fn orphans_of_killed_clients_and_gateways_are_collected_under_load() {
 #[test]
 fn excess_garbage_trips_the_circuit_breaker_and_no_live_chunk_is_lost() {
     let scene = Scene::new();
-    let mut cluster = start_cluster(&scene, "upload_limit = \"2s\"", 1, &[3]);
+    let mut cluster =
+        start_cluster(&scene, "upload_limit = \"2s\"\ndefault_policy = \"THREECOPIES\"", 1, &[3]);
     put(&scene, &cluster.store, "THREECOPIES", 0..5);
     let volumes = cluster.all_volumes();
     let (volume, id) = (&volumes[0], read_volume_id(&volumes[0]));
@@ -110,7 +111,7 @@ fn excess_garbage_trips_the_circuit_breaker_and_no_live_chunk_is_lost() {
             && trash_entries.iter().all(|entry| entry["bytes"].as_u64() > Some(30_000)),
         "{trash_entries:?}"
     );
-    run(store, &format!("garbage allow {id}")).ok();
+    store.follow("garbage_held").run("garbage allow").until_healthy();
     reconcile_until_settled(&scene, store, &volumes);
     reconcile_until(store, "the circuit breaker is reset", || (!is_held()?).then_some(()));
     check_objects(&scene, store, 0..5);
@@ -145,7 +146,8 @@ fn referenced_chunk_in_the_trash_is_restored_and_stops_purging() {
     });
     reconcile_old_trash(store, Duration::from_secs(2));
     assert!(file.exists() && trash_count(volume) == 1);
-    run(store, &format!("garbage allow {}", read_volume_id(volume))).ok();
+    run(store, "worker set scrub --resume").ok();
+    store.follow("named_in_trash").run("garbage allow").until_healthy();
     reconcile_until(store, "the orphan is purged", || (trash_count(volume) == 0).then_some(()));
     check_objects(&scene, store, 0..1);
 }

@@ -224,7 +224,14 @@ fn a_server_outlives_its_membership() {
 
     let has_problems_metric = |address| get(address, "/metrics").1.contains("\ncairn_problems");
     assert!(has_problems_metric(&servers.addresses[1]) && !has_problems_metric(former));
-    assert!(daemons[0].stop().success());
+    store
+        .follow("former_member")
+        .run("volume drain")
+        .by_hand("switch it off", || {
+            drop(store.follow("volume_empty").run("volume remove"));
+            assert!(daemons[0].stop().success());
+        })
+        .until_healthy();
 }
 
 #[test]

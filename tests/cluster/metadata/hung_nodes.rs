@@ -115,7 +115,8 @@ fn metadata_node_with_a_hung_disk_is_reported_and_steps_down() {
         std::fs::remove_dir(disk.path().join("lost+found")).unwrap();
         disks.push(disk);
     }
-    let cluster = TestCluster::start_in(&scene, &scene.path(""), CONFIG, 3, &[3]);
+    let config = format!("{CONFIG}default_policy = \"THREECOPIES\"");
+    let cluster = TestCluster::start_in(&scene, &scene.path(""), &config, 3, &[3]);
     let client = cluster.store.client(DEADLINE);
     let file = scene.file("file", &seeded_bytes(1, CHUNKED_BYTES));
     let put = |object: &str| {
@@ -152,8 +153,8 @@ fn metadata_node_with_a_hung_disk_is_reported_and_steps_down() {
     assert!(code == 503 && body.contains("hangs"), "{code}: {body}");
     assert_commands_work(&cluster, file.to_str().unwrap(), "after");
 
-    drop(frozen);
-    cluster.store.wait_until_healthy();
+    let step = cluster.store.follow("node_disk_hangs");
+    step.by_hand("check the metadata nodes", || drop(frozen)).until_healthy();
     eventually("the node is ready", TIMEOUT, || {
         (get(&address, "/health/ready").0 == 200).then_some(())
     });

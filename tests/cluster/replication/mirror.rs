@@ -116,7 +116,10 @@ fn existing_objects_and_every_kind_of_change_arrive() {
         a.run(&format!("object {command}")).ok();
     }
     a.wait_for_status("source", |status| status["error"].is_string() && status["queued"] == 7);
-    b.restart();
+    a.store
+        .follow("replication_failed")
+        .by_hand("check the target", || b.restart())
+        .until_healthy();
     a.wait_for_status("source", |status| status["error"].is_null());
     a.assert_mirrored(&b);
     assert_eq!(a.run("replication verify source --json").json()["equal"], true);
@@ -156,7 +159,7 @@ fn a_planted_difference_is_repaired_unless_the_replica_has_more() {
     assert_eq!(site.run("replication verify source").code, Some(1));
     site.wait_for_status("source", |status| status["paused"] == "diverged");
     assert_eq!(site.version_entries("replica").len(), 4);
-    site.run("replication resume source --discard").ok();
+    site.store.follow("replication_paused").run("replication resume").until_healthy();
     site.assert_mirrored(&site);
 }
 
