@@ -1,6 +1,8 @@
 //! Human-readable sizes, times and counts.
 
-pub use diagnosis::words::{format_bytes, format_count, format_duration, format_number};
+pub use diagnosis::words::{
+    format_bytes, format_count, format_duration, format_latency, format_number,
+};
 use jiff::Timestamp;
 
 /// Formats microseconds since 1970, as in `12 Dec 2026, 14:03 UTC`.
@@ -26,15 +28,6 @@ fn format_time(micros: u64, format: &str) -> String {
 /// Formats seconds since 1970 like [`timestamp`].
 pub fn timestamp_seconds(seconds: u64) -> String {
     timestamp(seconds.saturating_mul(1_000_000))
-}
-
-/// Formats the duration of a request, as in `2.5 ms` or `1.2 s`.
-pub fn format_latency(micros: u64) -> String {
-    match micros {
-        0..10_000 => format!("{:.1} ms", micros as f64 / 1e3),
-        10_000..1_000_000 => format!("{} ms", micros / 1000),
-        _ => format!("{:.1} s", micros as f64 / 1e6),
-    }
 }
 
 /// The used share of a capacity, in per cent.

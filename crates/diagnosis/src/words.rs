@@ -3,7 +3,24 @@
 pub(crate) mod disks;
 pub(crate) mod volume_name;
 
-use model::{Method, Policy, PolicyName};
+use model::{Method, Period, Policy, PolicyName};
+
+/// Formats the duration of a request, as in `2.5 ms` or `1.2 s`.
+pub fn format_latency(micros: u64) -> String {
+    match micros {
+        0..10_000 => format!("{:.1} ms", micros as f64 / 1e3),
+        10_000..1_000_000 => format!("{} ms", micros / 1000),
+        _ => format!("{:.1} s", micros as f64 / 1e6),
+    }
+}
+
+/// Formats the period of a default retention.
+pub fn format_period(period: Period) -> String {
+    match period {
+        Period::Days(days) => format_count(days.into(), "day"),
+        Period::Years(years) => format_count(years.into(), "year"),
+    }
+}
 
 /// Formats bytes with a binary unit: exact below 1000 bytes, and with up to three significant digits from there on.
 pub fn format_bytes(bytes: u64) -> String {

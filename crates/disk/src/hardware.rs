@@ -3,7 +3,7 @@
 //! A disk is known by its directory in sysfs. Serial numbers are only for display: all disks of a cloud machine or of a
 //! USB enclosure may report the same one, and many virtual disks report none.
 
-use crate::{Disk, mounts::Backing};
+use crate::mounts::Backing;
 use rustix::fs::{major, minor};
 use std::{
     collections::BTreeSet,
@@ -40,20 +40,8 @@ pub struct DiskHardware {
     pub spins: Option<bool>,
 }
 
-impl DiskHardware {
-    /// Whether the loss of one disk can take both paths. An unknown disk is shared with nothing.
-    pub fn shares_disk_with(&self, other: &Self) -> bool {
-        !self.disks.is_disjoint(&other.disks)
-    }
-}
-
-/// Groups `paths` so that no disk is below two groups, and returns each group's indices into `paths`. Both the groups
-/// and their indices ascend. A path whose disk is unknown is a group of its own. Blocks.
-pub fn independent_disks(disk: &dyn Disk, paths: &[impl AsRef<Path>]) -> Vec<Vec<usize>> {
-    group_overlapping(paths.iter().map(|path| disk.hardware(path.as_ref()).disks))
-}
-
-/// Like [`independent_disks`], for [sets of disks](DiskHardware::disks) that are already known.
+/// Groups [sets of disks](DiskHardware::disks) so that no disk is in two groups, and returns each group's indices into
+/// `sets`. Both the groups and their indices ascend. An empty set is a group of its own.
 pub fn group_overlapping<T: Ord>(sets: impl IntoIterator<Item = BTreeSet<T>>) -> Vec<Vec<usize>> {
     let mut groups: Vec<(Vec<usize>, BTreeSet<T>)> = Vec::new();
     for (index, mut disks) in sets.into_iter().enumerate() {

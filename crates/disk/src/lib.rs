@@ -19,7 +19,7 @@ pub mod testing;
 
 pub use foreign::{is_foreign, remove_own};
 pub use fstab::NotMounted;
-pub use hardware::{DeviceCounters, DiskHardware, group_overlapping, independent_disks};
+pub use hardware::{DeviceCounters, DiskHardware, group_overlapping};
 pub use os::OsDisk;
 pub use queue::{DiskQueue, WorkCounts, WorkKind, blocking_threads};
 

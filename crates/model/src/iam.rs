@@ -383,11 +383,6 @@ impl Session {
 
     /// Whether the session was issued for this very identity, and neither a revocation nor a restore has ended it. The
     /// caller checks the expiry and the parent key.
-    pub fn is_valid_for(&self, principal: &Principal) -> bool {
-        self.belongs_to(&principal.identity, principal.cluster_generation)
-    }
-
-    /// Like [`Self::is_valid_for`], for an identity in a generation of the cluster.
     pub fn belongs_to(&self, identity: &Identity, cluster_generation: u64) -> bool {
         self.principal == identity.name
             && self.identity_id == identity.id

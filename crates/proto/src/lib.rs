@@ -17,7 +17,7 @@ mod status;
 
 pub use codec::Codec;
 pub use prost::Message;
-pub use rights::{Effect, ResourceNames, Rpc, right_of};
+pub use rights::{Effect, ResourceNames, Rpc};
 pub use rpc::{
     Encode,
     client::{Transport, UnaryCall},

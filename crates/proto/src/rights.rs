@@ -98,14 +98,13 @@ fn decode<M: Payload + ResourceNames>(bytes: Bytes) -> Result<Box<dyn ResourceNa
 
 include!("../generated/rights.rs");
 
-/// The right that a call requires, by its path; `None` for an unknown path.
-pub fn right_of(path: &str) -> Option<Right> {
-    Rpc::of(path).map(|rpc| rpc.right)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn right_of(path: &str) -> Option<Right> {
+        Rpc::of(path).map(|rpc| rpc.right)
+    }
 
     /// The methods that the files in `proto/` define, as paths.
     fn defined_paths() -> Vec<String> {

@@ -50,8 +50,7 @@ pub use account::{
 pub use audit::{audit_small, small_objects};
 pub use bucket::{bucket_configuration, claim, oldest_container};
 pub use cluster::{
-    cluster_map, former_codes, goals, is_default_chosen, map_epoch, newer_volumes,
-    volume_by_identity, volume_starts,
+    cluster_map, former_codes, goals, is_default_chosen, map_epoch, newer_volumes, volume_starts,
 };
 pub use container::{
     bucket_usage, bucket_usages, find_container, find_containers, irreversible_changes,
@@ -71,8 +70,8 @@ pub use members::{invalid_token, members, set_layout, token};
 pub(crate) use object::extents_of;
 pub use object::{
     ExtentOutline, VersionOutline, apply_earlier_attributes, blob_owner, data_modified, encryption,
-    find_chunk, has_mirror_hash, has_tombstone, list_extents, locate, locate_any,
-    locate_without_parts, metachunks, overhead, referenced_bytes, resolve_content, show_object,
+    find_chunk, has_mirror_hash, has_tombstone, list_extents, locate, locate_any, metachunks,
+    overhead, referenced_bytes, resolve_content, show_object,
 };
 pub use reconcile::{
     ChunkVerdict, ListedChunks, ReconcileResult, StrayChunk, find_metachunk, is_abandoned, judge,
@@ -95,7 +94,7 @@ pub use pack::{StoredPack, find_pack, fragmented_packs, pack_objects, packs};
 pub use parts::{LocatedPart, PartRange, locate_parts};
 pub use queue::{
     DueDeletion, OutboxBatch, QueuedRepair, deleted_blobs, due_deletions, earliest_orphan_due,
-    inbound_applied_index, orphan_parts, outbox, repairs, undelivered,
+    orphan_parts, outbox, repairs, undelivered,
 };
 pub use recount::ContainerRecount;
 pub use recovery::{

@@ -135,27 +135,6 @@ impl CapabilityKey {
             && now < expires
     }
 
-    /// Returns a proof without terms.
-    pub fn vouch(
-        &self,
-        blob: &BlobId,
-        container: &ContainerId,
-        incarnation: u64,
-    ) -> [u8; MAC_BYTES] {
-        truncated_mac(&self.0[0], &upload_message(blob, container, incarnation, &[]))
-    }
-
-    /// Verifies a proof, with or without terms.
-    pub fn vouches(
-        &self,
-        presented: &[u8],
-        blob: &BlobId,
-        container: &ContainerId,
-        incarnation: u64,
-    ) -> bool {
-        self.vouched_terms(presented, blob, container, incarnation).is_some()
-    }
-
     /// Returns a proof that a blob was issued for uploads into this incarnation of a container: a MAC, followed by
     /// `terms`, which the MAC covers too.
     pub fn vouch_with_terms(
@@ -274,7 +253,8 @@ mod tests {
     #[test]
     fn an_upload_mac_is_bound_to_blob_container_incarnation_and_terms() {
         let (c, d) = (ContainerId([1; 32]), ContainerId([2; 32]));
-        assert!(key(1).vouches(&key(1).vouch(&BLOB, &c, 5), &BLOB, &c, 5));
+        let without_terms = key(1).vouch_with_terms(&BLOB, &c, 5, b"");
+        assert_eq!(key(1).vouched_terms(&without_terms, &BLOB, &c, 5).unwrap(), b"");
         let presented = key(1).vouch_with_terms(&BLOB, &c, 5, b"terms");
         assert_eq!(key(1).vouched_terms(&presented, &BLOB, &c, 5).unwrap(), b"terms");
         assert!(key(1).vouched_terms(&presented, &BLOB, &d, 5).is_none(), "another container");

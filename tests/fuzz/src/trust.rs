@@ -9,7 +9,7 @@ use model::{
 use s3::{
     access::{
         AccessRequest, AssumeRequest, ConditionContext, Policy, S3Caller, TrustPolicy, WebIdentity,
-        decide, decide_assume,
+        decide, explain_assume,
     },
     settings::BucketSettings,
 };
@@ -33,14 +33,14 @@ fn check_trust(text: &str) {
     let claims = [("aud", "cairn"), ("sub", "ann"), ("groups", "data")];
     let claims = &claims.map(|(name, value)| (name.to_owned(), vec![value.to_owned()])).into();
     let assumes = |caller: &S3Caller, issuer: Option<&str>| {
-        accepted(decide_assume(&AssumeRequest {
+        explain_assume(&AssumeRequest {
             context: context(caller, Protocol::S3),
             role: &role,
             session_name: "job",
             external_id: Some("42"),
             web_identity: issuer.map(|issuer| WebIdentity { issuer, claims }),
-        }))
-        .is_some()
+        })
+        .is_allowed()
     };
     assumes(&S3Caller::of_user(&constant("main:bob"), Role::Member), None);
     assumes(&S3Caller::Anonymous, Some("sso.example"));

@@ -13,7 +13,7 @@ fn each_call_is_listed_under_its_minimum_role() {
             let method: String = call.split('_').map(capitalized).collect();
             // Some library calls are composed of RPCs with other names.
             let path = format!("/cairn.v1.Metadata/{method}");
-            if let Some(right) = proto::right_of(&path) {
+            if let Some(right) = proto::Rpc::of(&path).map(|rpc| rpc.right) {
                 assert_eq!(role.reach(), right, "{call}");
                 checked += 1;
             }

@@ -13,7 +13,7 @@ use crate::{
 };
 use askama::Template;
 use client::{
-    ContainerLock, ListedName, LockMode, Period, Versioning,
+    ContainerLock, ListedName, LockMode, Versioning,
     types::{AuthoredEntry, VersionId},
 };
 use gateway::{objects::cluster_access::ClusterAccess, public_apis};
@@ -160,10 +160,7 @@ pub fn for_lock(bucket: &UserBucket<'_>, lock: ContainerLock) -> Option<Question
         && retention.mode == LockMode::Compliance
         && bucket.lock != Some(lock)
     {
-        let period = match retention.period {
-            Period::Days(days) => format_count(days.into(), "day"),
-            Period::Years(years) => format_count(years.into(), "year"),
-        };
+        let period = diagnosis::words::format_period(retention.period);
         heading = "Lock new versions in compliance mode?";
         effects.push(format!(
             "For {period} after a version is written, nobody can delete it or shorten its lock, not even an operator."

@@ -4,7 +4,7 @@ use super::{Advice, Note, note, volume_label};
 use crate::{
     Finding, SpeedCause, Survey,
     speed::{clients::across_accounts, find_causes, is_idle, percent},
-    words::{disks::disk_label, format_bytes, format_count, format_duration},
+    words::{disks::disk_label, format_bytes, format_count, format_duration, format_latency},
 };
 use model::{
     Worker,
@@ -158,8 +158,8 @@ fn cause_note(cause: &SpeedCause) -> Note {
             let text = format!(
                 "{} needs {} per read or sync, and a typical volume {}",
                 volume_label(volume),
-                format_micros(*latency_micros),
-                format_micros(*median_micros)
+                format_latency(*latency_micros),
+                format_latency(*median_micros)
             );
             let disk = disk_label(volume);
             let step = format!("check {disk}; `cairn volume drain {}` empties it", volume.id);
@@ -182,7 +182,7 @@ fn cause_note(cause: &SpeedCause) -> Note {
         ),
         SpeedCause::SlowMetadata { mean_micros } => note(
             "metadata",
-            format!("a request waits {} for metadata on average", format_micros(*mean_micros)),
+            format!("a request waits {} for metadata on average", format_latency(*mean_micros)),
             "run `cairn cluster status`, and check the disks and processors of the metadata nodes"
                 .to_owned(),
         ),
@@ -203,7 +203,7 @@ fn limit_note(user: &str, key: &str, rejected: u64, waited_micros: u64) -> Note 
     let caller = caller_label(user, key);
     let name = shell_word(user);
     let text = match rejected {
-        0 => format!("a limit delayed the {caller} by {} in total", format_micros(waited_micros)),
+        0 => format!("a limit delayed the {caller} by {} in total", format_latency(waited_micros)),
         _ => format!("a limit rejected {} of the {caller}", format_count(rejected, "request")),
     };
     let command = match rejected {
@@ -259,13 +259,5 @@ fn work_label(worker: Worker) -> String {
         Worker::Repair => "rebuild of lost chunks".to_owned(),
         Worker::Moves => "drain or rebalance".to_owned(),
         other => other.to_string(),
-    }
-}
-
-fn format_micros(micros: u64) -> String {
-    match micros {
-        0..10_000 => format!("{:.1} ms", micros as f64 / 1e3),
-        10_000..1_000_000 => format!("{} ms", micros / 1000),
-        _ => format!("{:.1} s", micros as f64 / 1e6),
     }
 }

@@ -2,6 +2,12 @@ use super::*;
 use rustix::fs::makedev;
 use std::os::unix::fs::symlink;
 
+impl DiskHardware {
+    fn shares_disk_with(&self, other: &Self) -> bool {
+        group_overlapping([self.disks.clone(), other.disks.clone()]).len() == 1
+    }
+}
+
 /// A stand-in for `/sys`.
 struct Sysfs(tempfile::TempDir);
 
@@ -137,7 +143,8 @@ fn directories_of_one_file_system_are_one_disk() {
     for path in &paths {
         fs::create_dir(path).unwrap();
     }
-    assert_eq!(independent_disks(&crate::OsDisk, &paths), [vec![0, 1]]);
+    let disks = paths.map(|path| crate::Disk::hardware(&crate::OsDisk, &path).disks);
+    assert_eq!(group_overlapping(disks), [vec![0, 1]]);
 }
 
 #[test]

@@ -70,7 +70,9 @@ fn a_session_belongs_to_one_identity_and_generation() {
         issued: 0,
         expires: 0,
     };
-    assert!(session.is_valid_for(&principal));
+    let is_valid =
+        |session: &Session, it: &Principal| session.belongs_to(&it.identity, it.cluster_generation);
+    assert!(is_valid(&session, &principal));
     const NOW: u64 = 1_700_000_000;
     const YEAR: u64 = 365 * 24 * 3600;
     let of_new_key = Session { issued: NOW + YEAR, expires: NOW + 900, ..session.clone() };
@@ -82,10 +84,10 @@ fn a_session_belongs_to_one_identity_and_generation() {
     revoked.identity.session_generation += 1;
     let restored = Principal { cluster_generation: 1, ..principal.clone() };
     for other in [revoked, restored, Principal::of_user(&User { created: 4, ..user })] {
-        assert!(!session.is_valid_for(&other), "{other:?}");
+        assert!(!is_valid(&session, &other), "{other:?}");
     }
     session.principal.kind = IdentityKind::Role;
-    assert!(!session.is_valid_for(&principal));
+    assert!(!is_valid(&session, &principal));
     let assumed = session.user_name().to_string();
     assert!(assumed.starts_with("acme:assumed-role/u/a_é"));
     assert!(assumed.parse::<UserName>().unwrap().check_new().is_err());

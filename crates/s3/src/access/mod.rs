@@ -18,8 +18,8 @@ pub use caller::parsed_principal::{
 };
 pub use caller::{CallerIdentity, S3Caller, session_claims};
 pub use decide::{
-    Decision, decide, decide_assume, decide_not_denied, decide_service, explain, explain_assume,
-    explain_service, find_deny, follows_minio, has_policies, needs_object_tags, shows_bucket,
+    Decision, decide, decide_not_denied, decide_service, explain, explain_assume, explain_service,
+    find_deny, follows_minio, has_policies, needs_object_tags, shows_bucket,
 };
 pub use policy::{CidrRange, MINIO_POLICY_ID, MINIO_RULES_ID, Policy, Principal, TrustPolicy};
 pub use request::{

@@ -86,28 +86,13 @@ pub fn sign(
     sign_for(head, "s3", (key, secret), now)
 }
 
-/// Like [`sign`], for a call of IAM or STS with this body.
-///
-/// # Errors
-/// The URL has escapes that are not UTF-8.
-pub fn sign_form(
-    head: &mut Parts,
-    body: &[u8],
-    service: &str,
-    key: (&AccessKeyId, &SecretKey),
-    now: u64,
-) -> Result<()> {
-    set_body_hash(&mut head.headers, body);
-    sign_for(head, service, key, now).map(drop)
-}
-
 /// Sets `x-amz-content-sha256` to the hash of `body`.
 pub fn set_body_hash(headers: &mut HeaderMap, body: &[u8]) {
     let hash = HeaderValue::try_from(hex::encode(Sha256::digest(body)));
     headers.insert(CONTENT_SHA256, hash.expect("digits are ASCII"));
 }
 
-fn sign_for(
+pub(super) fn sign_for(
     head: &mut Parts,
     service: &str,
     (key, secret): (&AccessKeyId, &SecretKey),

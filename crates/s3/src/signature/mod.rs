@@ -18,7 +18,7 @@ mod version2;
 pub use canonical::header_lines;
 pub use chain::SignatureChain;
 pub use framing::BodyFraming;
-pub use header::{sign, sign_form};
+pub use header::sign;
 pub use presigned::{presign, presign_session};
 pub use verify::{SignatureVerifier, UnverifiedSignature, unknown_key};
 pub(crate) use {

@@ -226,8 +226,8 @@ fn signature_of_a_form_covers_body_and_service() {
             .map(|error| error.code)
     };
     let mut call = head("POST /", &[HOST]);
-    sign_form(&mut call, b"Action=GetUser", "iam", (&KEY.parse().unwrap(), &secret()), NOW)
-        .unwrap();
+    super::header::set_body_hash(&mut call.headers, b"Action=GetUser");
+    super::header::sign_for(&mut call, "iam", (&KEY.parse().unwrap(), &secret()), NOW).unwrap();
     assert_eq!(verify(&call, b"Action=GetUser", "iam"), None);
     assert_eq!(verify(&call, b"Action=GetRole", "iam"), Some(Code::SignatureDoesNotMatch));
     assert_eq!(verify(&call, b"Action=GetUser", "sts"), Some(Code::AuthorizationHeaderMalformed));

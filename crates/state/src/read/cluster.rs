@@ -121,10 +121,3 @@ pub fn newer_volumes(view: &dyn Read) -> Result<Vec<VolumeId>, Failure> {
     let numbers: Vec<volume::VolumeNumber> = all_records(view, &volume::all_newer())?;
     Ok(numbers.into_iter().map(|number| number.0).collect())
 }
-
-/// The number of the volume with an identity, if one is registered.
-pub fn volume_by_identity(view: &dyn Read, identity: &str) -> Result<Option<VolumeId>, Failure> {
-    let number: Option<volume::VolumeNumber> =
-        kv::get(view, volume::identity_key(identity).as_bytes())?;
-    Ok(number.map(|n| n.0))
-}

@@ -48,18 +48,8 @@ pub fn locate(
     with_chunk_maps(view, container, entry, &record, &extents)
 }
 
-/// As [`locate`], but returns a multipart object without extents. [`locate_parts`](super::locate_parts) returns those.
-pub fn locate_without_parts(
-    view: &dyn Read,
-    container: &ContainerId,
-    name: &ObjectName,
-    lookup: impl Into<Lookup>,
-) -> Result<Object, Failure> {
-    let (entry, record) = with_stored_size(view, container, name, lookup.into())?;
-    with_chunk_maps(view, container, entry, &record, record.extents())
-}
-
-/// As [`locate_without_parts`], but also finds a small object, which has a source instead of extents.
+/// As [`locate`], but also finds a small object, which has a source instead of extents. A multipart object has no
+/// extents either: [`locate_parts`](super::locate_parts) returns those.
 pub fn locate_any(
     view: &dyn Read,
     container: &ContainerId,

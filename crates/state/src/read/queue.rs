@@ -4,13 +4,13 @@ use crate::{
     ContainerState, DatedState, DeletionKey, Failure, LogTime, RepairKey,
     kv::{
         self,
-        accounts::{inbound, outbox as kv_outbox},
+        accounts::outbox as kv_outbox,
         chunks::{deletion, repair},
         key::KeyParser,
     },
 };
 use kvstore::Read;
-use model::{BlobId, ChunkName, ContainerId, PartitionId, UploadId, VolumeId};
+use model::{BlobId, ChunkName, ContainerId, UploadId, VolumeId};
 use std::ops::Bound;
 
 /// The approximate maximum number of chunks in one batch of deletions.
@@ -56,12 +56,6 @@ pub fn undelivered(view: &dyn Read, container: &ContainerId) -> Result<Option<u6
     let key = kv_outbox::pointer_key(container);
     let pointer: Option<kv_outbox::OutboxPointer> = kv::get(view, key.as_bytes())?;
     Ok(pointer.map(|pointer| pointer.0))
-}
-
-/// The log index up to which the container states of another partition were applied.
-pub fn inbound_applied_index(view: &dyn Read, source: PartitionId) -> Result<u64, Failure> {
-    let mark: Option<inbound::AppliedIndex> = kv::get(view, inbound::key(source).as_bytes())?;
-    Ok(mark.unwrap_or_default().0)
 }
 
 /// An entry of the deletion queue.

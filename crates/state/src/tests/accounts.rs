@@ -81,7 +81,10 @@ fn reports_are_absolute_and_in_order() {
     // The first report creates the account.
     partition.apply_ok(report(1, vec![state(5, "c", Some((2, 20))), state(7, "d", Some((1, 5)))]));
     assert_eq!(totals(&partition), (2, 3, 25));
-    assert_eq!(read::inbound_applied_index(&partition.memory, PartitionId(1)).unwrap(), 7);
+    let key = crate::kv::accounts::inbound::key(PartitionId(1));
+    let mark: Option<crate::kv::accounts::inbound::AppliedIndex> =
+        crate::kv::get(&partition.memory, key.as_bytes()).unwrap();
+    assert_eq!(mark.unwrap().0, 7);
     // A duplicate report and a stale one change nothing.
     partition.apply_ok(report(1, vec![state(5, "c", Some((9, 90))), state(6, "e", Some((1, 1)))]));
     partition.apply_ok(report(1, vec![state(7, "d", Some((9, 90)))]));

@@ -135,7 +135,10 @@ fn a_volume_keeps_its_number() {
     assert_eq!((volume.liveness, volume.address.as_str()), (Liveness::Up, "h9:1"));
     assert_eq!((volume.capacity, volume.free, volume.score), (5, 4, 100));
     assert_eq!(volume.location.as_str(), "r9.h9.d9");
-    assert_eq!(read::volume_by_identity(&partition.memory, "i2").unwrap(), Some(VolumeId(2)));
+    let key = crate::kv::admin::volume::identity_key("i2");
+    let number: Option<crate::kv::admin::volume::VolumeNumber> =
+        crate::kv::get(&partition.memory, key.as_bytes()).unwrap();
+    assert_eq!(number.unwrap().0, VolumeId(2));
     for bad in [register("", "h:1"), register("i3", "")] {
         assert_eq!(partition.expect_error_kind(Command::RegisterVolume(bad)), ErrorKind::Invalid);
     }

@@ -63,10 +63,6 @@ impl OlderCallers {
         self.state.lock().decision == Decision::Admitted
     }
 
-    pub fn are_refused(&self) -> bool {
-        self.state.lock().decision == Decision::Refused
-    }
-
     /// Records that a daemon of an older release has called.
     pub fn note_daemon(&self, address: IpAddr) {
         self.state.lock().last_daemon = Some((address, Instant::now()));

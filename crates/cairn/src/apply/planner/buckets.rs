@@ -9,9 +9,7 @@ use crate::apply::{
 };
 use anyhow::{Result, anyhow, bail, ensure};
 use diagnosis::words;
-use model::{
-    Container, ContainerLock, DefaultRetention, DocumentKind, Frozen, Period, Quota, Versioning,
-};
+use model::{Container, ContainerLock, DefaultRetention, DocumentKind, Frozen, Quota, Versioning};
 use s3::settings::{PublicAccess, S3BucketConfig};
 
 impl<'a> Planner<'a, '_> {
@@ -264,9 +262,5 @@ fn lock_text(lock: ContainerLock) -> String {
     let Some(DefaultRetention { mode, period }) = lock.default else {
         return "object LOCK".to_owned();
     };
-    let period = match period {
-        Period::Days(days) => words::format_count(days.into(), "day"),
-        Period::Years(years) => words::format_count(years.into(), "year"),
-    };
-    format!("object LOCK, by default {mode} for {period}")
+    format!("object LOCK, by default {mode} for {}", words::format_period(period))
 }

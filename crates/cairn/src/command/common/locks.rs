@@ -46,11 +46,7 @@ pub fn container_text(lock: ContainerLock) -> String {
     let Some(DefaultRetention { mode, period }) = lock.default else {
         return "on, no default retention".to_owned();
     };
-    let period = match period {
-        Period::Days(days) => words::format_count(days.into(), "day"),
-        Period::Years(years) => words::format_count(years.into(), "year"),
-    };
-    format!("on, by default {mode} for {period}")
+    format!("on, by default {mode} for {}", words::format_period(period))
 }
 
 /// Formats a version's retention and legal hold, as one phrase each.

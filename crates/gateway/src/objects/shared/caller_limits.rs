@@ -3,11 +3,7 @@
 use client::AccessKeyId;
 use model::{IdentityName, Limits};
 use parking_lot::Mutex;
-use std::{
-    net::{IpAddr, Ipv6Addr},
-    sync::Arc,
-    time::Duration,
-};
+use std::{net::IpAddr, sync::Arc, time::Duration};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
     time::{Instant, timeout},
@@ -42,10 +38,7 @@ pub enum LimitHolder {
 impl LimitHolder {
     /// The anonymous callers at an address. An IPv6 client usually has a whole /64.
     pub fn address(address: IpAddr) -> Self {
-        Self::Network(match address.to_canonical() {
-            IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
-            address => address,
-        })
+        Self::Network(transport::network(address))
     }
 }
 

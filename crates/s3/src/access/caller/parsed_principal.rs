@@ -58,7 +58,7 @@ impl ParsedPrincipal {
         parsed
     }
 
-    /// As [`Session::is_valid_for`].
+    /// As [`Session::belongs_to`].
     pub fn has_session(&self, session: &Session) -> bool {
         session.belongs_to(&self.identity, self.cluster_generation)
     }

@@ -27,9 +27,7 @@ use model::{
 
 pub use decision::Decision;
 pub use minio::{follows_minio, shows_bucket};
-pub use service::{
-    decide_assume, decide_not_denied, decide_service, explain_assume, explain_service,
-};
+pub use service::{decide_not_denied, decide_service, explain_assume, explain_service};
 
 const BASE_ROLE: Allowance<'_> = Allowance::Rule("the base role");
 const NO_RIGHT: Denial<'_> = Denial::Rule("neither the base role nor a policy allows it");

@@ -75,14 +75,6 @@ fn service_outcome<'a>(request: &ServiceRequest<'a>) -> Outcome<'a> {
 ///
 /// The trust policy must allow it, and no policy may deny it. A user also needs an identity policy's Allow, unless the
 /// trust policy names the user, or names `*` and the user is in the role's account.
-///
-/// # Errors
-/// `AccessDenied`.
-pub fn decide_assume(request: &AssumeRequest<'_>) -> Result<()> {
-    explain_assume(request).into_result(AnyRequest::Assume(request))
-}
-
-/// The decision of [`decide_assume`], with its reason.
 pub fn explain_assume<'a>(request: &AssumeRequest<'a>) -> Decision<'a> {
     Decision(assume_outcome(request))
 }

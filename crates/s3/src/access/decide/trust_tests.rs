@@ -26,14 +26,14 @@ fn assumes(policy: &str, caller: &S3Caller, web_identity: Option<WebIdentity<'_>
     let mut role = Identity::new(IdentityName::new(main_account(), IdentityKind::Role, "r"));
     role.trust_policy = Some(policy.to_owned());
     let (context, external_id) = (context(caller, Protocol::S3), Some("42"));
-    decide_assume(&AssumeRequest {
+    explain_assume(&AssumeRequest {
         context,
         role: &role,
         session_name: "job",
         external_id,
         web_identity,
     })
-    .is_ok()
+    .is_allowed()
 }
 
 fn token_assumes(policy: &str, issuer: &str, claims: &BTreeMap<String, Vec<String>>) -> bool {

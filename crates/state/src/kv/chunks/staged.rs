@@ -1,8 +1,8 @@
 //! Summaries of staged, uncommitted chunk maps. Their pages are stored like those of committed maps.
 
 use crate::{
-    Fatal, LogTime,
-    kv::{Record, RecordKey, RecordKind, key::KeyParser, malformed_key},
+    LogTime,
+    kv::{Record, RecordKey, RecordKind},
 };
 use model::{BlobId, Metachunk, Method};
 use serde::{Deserialize, Serialize};
@@ -54,17 +54,13 @@ pub(crate) fn key(blob: &BlobId) -> RecordKey {
     RecordKey::new(RecordKind::Staged).bytes(&blob.0)
 }
 
+// Both indexes have keys of the same form.
+pub(crate) use super::tombstone::parse_expiry;
+
 pub(crate) fn expiry() -> RecordKey {
     RecordKey::new(RecordKind::StagedExpiry)
 }
 
 pub(crate) fn expiry_key(at: LogTime, blob: &BlobId) -> RecordKey {
     expiry().log_time(at).bytes(&blob.0)
-}
-
-/// Parses an index key into log time and blob.
-pub(crate) fn parse_expiry(key: &[u8]) -> Result<(LogTime, BlobId), Fatal> {
-    let mut parts = KeyParser::of(key);
-    let entry = parts.log_time().zip(parts.fixed().map(BlobId));
-    entry.and_then(|entry| parts.end(entry)).ok_or_else(|| malformed_key(key))
 }

@@ -45,10 +45,6 @@ fn chunk_reads_return_neither_an_empty_object_nor_a_pack() {
     for _ in 0..2 {
         assert_eq!(kind(read::locate(&partition.memory, &c, &o, None)), ErrorKind::Unavailable);
         assert_eq!(
-            kind(read::locate_without_parts(&partition.memory, &c, &o, None)),
-            ErrorKind::Unavailable
-        );
-        assert_eq!(
             kind(read::list_extents(&partition.memory, &c, &o, None)),
             ErrorKind::Unavailable
         );

@@ -66,7 +66,7 @@ fn many_parts_are_read_and_removed_in_steps() {
     partition.apply_ok(complete(upload, &parts));
     let (view, id, name) = (&partition.memory, &container(), &object());
     assert!(read::locate(view, id, name, None).is_err());
-    assert_eq!(read::locate_without_parts(view, id, name, None).unwrap().extents(), []);
+    assert_eq!(read::locate_any(view, id, name, None).unwrap().0.extents(), []);
     assert_eq!(
         read::locate_parts(view, id, &object(), &upload, Bytes(0..u64::MAX)).unwrap().len(),
         1000
