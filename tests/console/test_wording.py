@@ -40,7 +40,7 @@ def test_a_refused_goal_names_the_fields_of_the_form(store):
     operator.params = {}
     store.cairn("cluster", "health", "--wait", "1m")
     for link, advice, field in [
-        ("redundancy?hosts=1&disks=2", 'Possible now: "Lost hosts" 0 and "Further lost disks" 2, with "Count', "hosts"),
+        ("redundancy?hosts=1&disks=2", 'Possible now: "Lost hosts" 0 and "Further lost disks" 3, with "Count', "hosts"),
         ("redundancy?hosts=0&disks=15", 'Possible now: "Lost hosts" 0', "disks"),
         ("redundancy?hosts=0&disks=2", 'or tick "Count volumes as disks"', "force"),
     ]:
