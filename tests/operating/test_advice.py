@@ -9,6 +9,7 @@ import subprocess
 
 from botocore.exceptions import ClientError
 
+from support.advice import follow
 from support.build import binary
 from support.daemon import free_addresses
 from support.store import Store
@@ -97,6 +98,16 @@ def test_host_rebuild_spares_the_new_machine_that_has_the_old_name():
             for flags in ([], ["--force"]):
                 store.cairn("host", "rebuild", "node2", "--no-wait", *flags)
                 eventually(lambda: assert_states([("down", "out")] * 2 + [("up", "in")] * 2))
+
+
+def test_the_hardware_that_status_asks_for_protects_against_the_loss_of_a_host():
+    with Store("--partitions", "1") as store, contextlib.ExitStack() as servers:
+        def add_hardware():
+            servers.enter_context(chunk_server(store, "node2.b", "node3.a", "node3.b"))
+
+        store.cairn("object", "put", "--create-bucket", "films", "film", "-", input=os.urandom(300_000))
+        servers.enter_context(chunk_server(store, "node2.a"))
+        follow(store, "host_needed", by_hand=add_hardware, says="add 1 disk to node2 and 1 host with 2 disks")
 
 
 def test_a_name_of_a_loopback_address_is_reported():

@@ -10,6 +10,7 @@ import pytest
 import requests
 import swiftclient
 
+from support.advice import follow
 from support.clocks import wrong_clock
 from support.console import SAME_ORIGIN
 from support.store import Store, raises_s3_error, serving
@@ -279,7 +280,7 @@ def test_a_gap_counts_towards_retentions_and_lifecycle_rules_only_once_it_is_con
         apply_rules(1, ["a"])
         assert b"--confirm-clock" in store.cairn(*delete, code=4)
         assert b"--confirm-clock" in store.cairn("cluster", "health")
-        assert store.json("cluster", "set", "--confirm-clock")["changed"]
+        follow(store, "clock_unconfirmed")
         assert b"--confirm-clock" not in store.cairn("cluster", "health")
         store.cairn(*delete)
         apply_rules(2, [])
@@ -314,12 +315,19 @@ def test_status_fails_while_something_is_a_day_overdue(prepare):
         restart(store, 4 * DAY)
         wait_until("status names the problem", lambda: "clock_overdue" in problem_kinds(store))
         verdict, _, details = store.cairn("cluster", "status").partition(b"\n")
-        assert b"--trust-clock" in verdict and b"--trust-clock" in details
+        assert b"CAIRN_TRUST_CLOCK" in verdict and b"CAIRN_TRUST_CLOCK" in details
         store.cairn("cluster", "status", "--check", code=1)
 
-        store.environment = store.environment | {"CAIRN_TRUST_CLOCK": "true"}
-        restart(store, 4 * DAY)
-        store.cairn("cluster", "status", "--wait", "1m")
+        def trust_clock():
+            store.environment = store.environment | {"CAIRN_TRUST_CLOCK": "true"}
+            restart(store, 4 * DAY)
+
+        if prepare is lock_for_a_day:
+            # The command checks the server's clock against its own.
+            store.environment = store.environment | wrong_clock(4 * DAY)
+            follow(store, "clock_overdue")
+        else:
+            follow(store, "clock_overdue", by_hand=trust_clock, says="CAIRN_TRUST_CLOCK=true", choose=None)
         assert b"--confirm-clock" not in store.cairn("cluster", "health")
 
 

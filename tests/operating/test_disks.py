@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 from botocore.exceptions import ClientError
 
+from support.advice import follow
 from support.mounted_disks import MountedDisks
 from support.store import Store, raises_s3_error
 from support.temporary import tmpfs
@@ -93,7 +94,8 @@ def test_status_leads_a_trial_store_to_real_disks(tmp_path, policy, count):
             store.cairn(*advised_command(store, "redundancy set"))
             # A code that counts on the trial volumes would block their drain.
             assert b"cairn redundancy set" not in store.cairn("redundancy", "show", "--wait", "60s")
-        store.cairn(*advised_command(store, "volume drain"))
+        assert advised_command(store, "volume drain")
+        follow(store, "trial_volumes")
         wait_until("the trial volumes are gone", lambda: not os.listdir(f"{store.data}/volumes"))
         store.stop()
         store.start()
@@ -110,8 +112,8 @@ def test_drained_trial_volumes_may_be_lost_with_the_system_disk(tmp_path):
     with MountedDisks(tmp_path, 6) as disks, Store("--partitions", "2", "--volume-silence", "2s") as store:
         bucket = store.user().bucket()
         bodies = put_objects(store, bucket, "abc")
-        reload(store, disks.paths)
-        store.cairn(*advised_command(store, "volume drain"))
+        follow(store, "shared_disk", by_hand=lambda: reload(store, disks.paths), says="list the disks",
+               then=["trial_volumes"])
         wait_until("the promise", lambda: b"together with 2 data disks" in store.cairn("cluster", "health"))
         store.stop()
         for name in ("meta", "volumes"):
@@ -237,8 +239,8 @@ def test_orphans_are_kept_after_a_rollback_of_the_metadata_until_they_are_given_
         assert_held()
         assert set(written) <= set(chunk_files(disks))
 
-        store.cairn(*advised_command(store, "garbage allow"))
-        store.cairn("cluster", "status", "--wait", "60s")
+        assert advised_command(store, "garbage allow")
+        follow(store, "metadata_rolled_back", choose="garbage allow")
         wait_until("the orphans are collected", lambda: not set(written) & set(chunk_files(disks)))
         # Neither the rollback nor a crash raises the alarm again.
         store.daemon.kill()
@@ -284,7 +286,8 @@ def test_uploads_work_with_a_new_disk_and_only_a_full_store_needs_the_rebalance(
         reload(store, disks)
         wait_for_volumes(store, 3)
         if is_full:
-            store.cairn(*advised_command(store, "rebalance"))
+            assert advised_command(store, "rebalance")
+            follow(store, "rebalance_needed")
         store.cairn("cluster", "status", "--wait", "60s")
         assert_readable(store, bucket, bodies | put_objects(store, bucket, ["after"]))
 
@@ -388,7 +391,7 @@ def test_the_default_rises_with_the_disks_and_status_leads_the_older_objects_the
         assert "SINGLE objects" in assert_survives(store, 0)
         status = store.cairn("status").decode()
         assert "needs attention" in status, status
-        store.cairn(*re.search("`cairn (redundancy set[^`]*)`", status)[1].split())
+        follow(store, "unprotected_objects")
         assert_survives(store, 2)
 
 

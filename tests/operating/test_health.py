@@ -6,6 +6,7 @@ import signal
 from concurrent.futures import ThreadPoolExecutor
 from threading import Event
 
+from support.advice import follow
 from support.sets import SetCluster
 from support.temporary import TemporaryServer
 from support.waiting import eventually, wait_until
@@ -56,6 +57,10 @@ def test_a_gateway_reports_transfers_that_wait_while_other_requests_succeed(stor
             status = json.loads(cluster.root.run("cluster", "status", "--json").stdout or "{}")
             return "gateway_stalled" in status.get("problem_kinds", [])
 
+        def end_stall():
+            is_done.set()
+            chunk_server.send_signal(signal.SIGCONT)
+
         chunk_server.send_signal(signal.SIGSTOP)
         pool.submit(download)
         try:
@@ -63,7 +68,6 @@ def test_a_gateway_reports_transfers_that_wait_while_other_requests_succeed(stor
             assert store.fetch("GET", cluster.s3_url + "/minio/health/cluster").status == 503
             assert store.fetch("GET", cluster.s3_url + "/health/ready").status == 200, "the fault is shared"
             assert cluster.root.run("cluster", "health").returncode == 1
+            follow(cluster.root, "gateway_stalled", by_hand=end_stall, says="if no other problem explains the stall")
         finally:
-            is_done.set()
-            chunk_server.send_signal(signal.SIGCONT)
-        cluster.root.wait_until_healthy()
+            end_stall()

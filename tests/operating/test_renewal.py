@@ -10,6 +10,7 @@ import subprocess
 import pytest
 
 from support import webhooks
+from support.advice import follow
 from support.console import ConsoleSession
 from support.store import Store, User, raises_s3_error
 from support.waiting import eventually_true
@@ -128,6 +129,18 @@ def test_a_renewal_restores_nothing_and_reports_its_failure():
         renew(app="first secret")
         eventually_true(lambda: works("APPKEY", "first secret"))
         eventually_true(lambda: not is_reported(b"cannot renew the secrets"))
+
+        follow(store, "declarations_unapplied", choose="apply", values={"FILE": f"{store.directory}/store.toml"})
+        assert works("GONEKEY", "second secret")
+
+        def correct_and_restart():
+            write(store, "store.toml", DECLARATIONS)
+            store.stop()
+            store.start()
+
+        store.cairn("key", "delete", "GONEKEY")
+        renew(gone="third secret")
+        follow(store, "declarations_unapplied", by_hand=correct_and_restart, says="and restart it", choose=None)
 
 
 def openssl(directory, line):

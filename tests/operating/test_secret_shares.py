@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from support.advice import follow
 from support.as_minio import KEY, SETTINGS, client, link_names, run, serve
 from support.build import binary
 from support.mounted_disks import MountedDisks
@@ -390,10 +391,12 @@ def test_objects_under_a_lost_master_key_are_lost_until_they_are_deleted():
         lost = store.rows("cluster", "lost")
         assert [it["object"] for it in lost] == ["kms", "large", "small"]
 
-        for it in lost:
-            store.cairn("object", "delete", bucket, it["object"], "--account", "main", "--version", str(it["version"]))
+        def delete_lost():
+            for it in lost:
+                store.cairn("object", "delete", bucket, it["object"], "--account", "main", "--version", it["version"])
+
+        follow(store, "keys_lost", by_hand=delete_lost, says="delete the versions that `cairn cluster lost` lists")
         store.cairn("cluster", "health")
-        store.cairn("status")
 
 
 def test_the_manuals_commands_export_the_secret(tmp_path):

@@ -19,13 +19,19 @@ from pathlib import Path
 
 import pytest
 
+from support.advice import document, paste
+from support.alerts import Receiver
 from support.clocks import wrong_clock
 from support.mounted_disks import MountedDisks, SystemDisk
+from support.renderers import assert_renderers_agree, next_step
 from support.store import MIB, Store
 from support.waiting import TIMEOUT_SECONDS, wait_until
 from support.writers import SIZES, Unanswered, Writer
 
 SEEDS = range(*map(int, os.environ.get("CAIRN_TEST_LIFE_SEEDS", "1..2").split("..")))
+
+# The end of a fault that keeps returning is reported only after up to ten minutes.
+ALERT_SECONDS = 700
 
 
 class EncryptingClient:
@@ -107,23 +113,23 @@ class Life:
             assert hashlib.sha256(self.store.cairn("object", "get", "bucket", name, "-")).digest() == digest
 
     def status(self):
-        """Whether the store is healthy, and its next step."""
-        text = self.store.cairn("cluster", "status").decode()
-        return bool(re.search("^health +healthy", text, re.M)), text.splitlines()[0].partition(" Next: ")[2]
+        """Whether the store is free of problems, its next step, and the commands of that step."""
+        status = document(self.store, "status")
+        step = next_step(status["verdict"])
+        return status["exit_code"] == 0, step, step.split("`")[1::2]
 
     def follow_status(self):
         def is_done():
-            is_healthy, step = self.status()
-            self.carry_out(step)
+            is_healthy, step, commands = self.status()
+            self.carry_out(step, commands)
             return is_healthy and not step
 
         # One step is to wait for up to two minutes, as for the chunks of a rebuild that has found no room.
         wait_until("status has no next step", is_done, pause=0.5, seconds=TIMEOUT_SECONDS + 120)
 
-    def carry_out(self, step):
+    def carry_out(self, step, commands):
         away = [path for path in self.disks.paths if path not in self.disks.mounted]
         unplugged = [path for path in away if not self.disks.is_destroyed(path)]
-        command = re.search("`cairn ((?:volume|rebalance)[^`A-Z]*)`", step)
         if step:
             print("  next:", step)
         if unplugged and re.search("bring back|mount its disk", step):
@@ -138,8 +144,9 @@ class Life:
                 for path in away:
                     self.disks.replace(path)
                 self.has_new_disks = False
-            if command:
-                self.store.cairn(*command[1].split())
+            for command in commands:
+                if command.startswith(("cairn volume ", "cairn rebalance")):
+                    paste(self.store, command.removeprefix("cairn "))
 
     def some_disks(self):
         """As many as health says that the store survives."""
@@ -158,7 +165,7 @@ class Life:
     def fill(self):
         while self.put(3 * MIB):
             pass
-        wait_until("status notices", lambda: self.status() != (True, ""))
+        wait_until("status notices", lambda: self.status() != (True, "", []))
 
     def unmount_disks(self):
         chosen = self.some_disks()
@@ -234,13 +241,15 @@ class Life:
 
 
 @pytest.mark.needs("mounts", "faketime")
+@pytest.mark.timeout(1800)
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("count", [6, 24])
 def test_a_server_ends_healthy_with_every_object_if_its_operator_follows_status(tmp_path, count, seed):
     store = Store("--partitions", "2", "--volume-silence", "2s", "--delete-grace", "1s", "--pack-after", "1s",
                   "--reserve", "4MiB")
     system = SystemDisk(tmp_path / "image", tmp_path / "data")
-    with system, MountedDisks(tmp_path, count, size="24m") as disks:
+    with system, MountedDisks(tmp_path, count, size="24m") as disks, Receiver() as receiver:
+        store.options += ["--alert-url", receiver.url]
         store.data = str(system.path)
         store.command = ["server", "--data", store.data]
         life = Life(seed, store, disks, system)
@@ -254,7 +263,9 @@ def test_a_server_ends_healthy_with_every_object_if_its_operator_follows_status(
             for event in life.random.sample(events, len(events)):
                 print(event.__name__)
                 event()
+                assert_renderers_agree(store, receiver, ALERT_SECONDS)
                 life.follow_status()
+                assert_renderers_agree(store, receiver, ALERT_SECONDS)
                 life.use()
             life.follow_status()
             life.check_objects()

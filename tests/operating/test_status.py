@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from support.advice import follow
 from support.mounted_disks import MountedDisks
 from support.sets import SetCluster
 from support.store import Store
@@ -50,6 +51,7 @@ def test_a_trial_is_healthy_but_survives_no_lost_disk(tmp_path):
 
         store.cairn("worker", "set", "scrub", "--pause", "1h")
         expect(store, 0, "needs attention", "next: `cairn worker set scrub --resume`", "`cairn cluster health`")
+        follow(store, "worker_paused")
 
         store.cairn("user", "create", "default:bob", "--role", "reader", "--out", tmp_path / "bob.toml")
         code, text = status(store, tmp_path / "bob.toml")
@@ -104,6 +106,15 @@ def test_lost_disks_are_named_with_the_remedy(tmp_path):
             disks.unmount(path)
         expect(store, 1, "CRITICAL", "Some objects cannot be read")
 
+        def mount_all():
+            for path in disks.paths[:3]:
+                disks.mount(path)
+
+        follow(store, "volume_left_out", by_hand=mount_all, says="mount its disk", choose=None)
+        disks.destroy(dead := disks.paths[0])
+        follow(store, ["volume_down", "volume_left_out"], by_hand=lambda: disks.replace(dead),
+               says=f"mount a new one at {dead}")
+
 
 def test_a_cluster_with_a_silent_metadata_node_is_degraded(store, tmp_path):
     with SetCluster(store.binary, tmp_path, 1) as cluster:
@@ -115,3 +126,5 @@ def test_a_cluster_with_a_silent_metadata_node_is_degraded(store, tmp_path):
         cluster.sets[0][0].daemon.kill()
         eventually(lambda: expect_state(1, "degraded"), TIMEOUT_SECONDS)
         assert cluster.sets[0][0].address in cluster.root.run("status").stdout.decode()
+        follow(cluster.root, "node_silent", by_hand=lambda: cluster.restart(cluster.sets[0][:1]),
+               says=f"start the metadata node {cluster.sets[0][0].address}")

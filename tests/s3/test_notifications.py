@@ -4,6 +4,7 @@ import threading
 
 import pytest
 
+from support.advice import follow
 from support.data import md5
 from support.store import Store, raises_s3_error
 from support.waiting import eventually
@@ -107,7 +108,7 @@ def test_events_wait_in_order_for_a_failing_webhook_and_hold_up_no_other_bucket(
     s3.put_object(Bucket=second, Key="k")
     working.wait_for("ObjectCreated:Put k")
     failing.fails_with(HANG_UP)
-    failing.status = 200
+    follow(main.store, "events_failing", by_hand=lambda: setattr(failing, "status", 200), says="repair the webhook")
     failing.wait_for(*(f"ObjectCreated:Put {key}" for key in "cba"))
 
 

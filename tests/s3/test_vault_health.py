@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 import requests
 
+from support.advice import follow
 from support.console import ConsoleSession
 from support.data import unique
 from support.objects import Key, by_kms, encrypt_by_default
@@ -132,18 +133,22 @@ def test_health_warns_for_a_separate_gateway_that_serves_no_request(store, serve
     def renews():
         assert vault.paths.count("/v1/auth/token/renew-self") >= 2
 
+    def write_new_token():
+        vault.reset()
+        (tmp_path / "token").write_text("new token")
+
     with gateway:
         eventually(renews)
         warns()
         vault.token["renewable"] = False
         warns("vault_token_expiring")
+        follow(store, "vault_token_expiring", by_hand=write_new_token, says="into the gateway's token_file")
         vault.error = [503, "Vault is sealed"]
         warns("is sealed")
         assert b"Vault far is sealed" in store.cairn("cluster", "health")
         vault.error = [403, "permission denied"]
         warns("rejects the token")
-        vault.reset()
-        warns()
+        follow(store, "vault_failing", by_hand=write_new_token, says="[[vault]] settings or token_file")
 
 
 def test_a_failure_is_counted_and_a_console_upload_has_its_line(store, servers, main, bucket):

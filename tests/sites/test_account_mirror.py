@@ -15,6 +15,7 @@ from datetime import datetime
 import pytest
 from accounts import ACCOUNT, add_remote, at, catch_up, is_rejected, replication, set_up, soon
 
+from support.advice import follow
 from support.data import content
 from support.store import MIB, Store, raises_s3_error
 from support.waiting import eventually, eventually_true, wait_until
@@ -176,6 +177,12 @@ def test_settings_and_identities_follow_but_the_replica_keeps_its_own(mirrored, 
     assert "called off" in replication(a, "switch", code=1)
     admin.s3.put_object(Bucket="data", Key="still the source")
     assert b.json("user", "show", own.name)["role"] == "reader"
+
+    def delete_users():
+        for name in "own", "reaches-further":
+            a.cairn("user", "delete", f"{ACCOUNT}:{name}")
+
+    follow(a, "account_mirror_failed", by_hand=delete_users, says="delete it at one of the sites")
 
     assert "bucket future was deleted at the source" in str(replication(b, "failover")["steps"])
     assert b.json("bucket", "show", "Swift's name?", "-a", ACCOUNT)["quota"] == 1 << 30

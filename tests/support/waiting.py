@@ -37,13 +37,13 @@ def wait_until(event: str, look: Callable[[], T | None], pause: float = 0.05, se
     return seen
 
 
-def eventually(check: Callable[[], T], seconds: float = 30) -> T:
+def eventually(check: Callable[[], T], seconds: float = 30, pause: float = 0.2) -> T:
     """Retries `check` until its assertions pass. Counters, for example, are updated asynchronously.
 
     Every failed assertion counts as "not yet". Assert what must never be wrong, such as an object's bytes, afterwards.
     """
     deadline = time.monotonic() + seconds
-    pauses = itertools.chain([0.01, 0.05, 0.1], itertools.repeat(0.2))
+    pauses = itertools.chain([0.01, 0.05, 0.1], itertools.repeat(pause))
     while True:
         try:
             return check()

@@ -5,6 +5,7 @@ import hmac
 import json
 import ssl
 import threading
+import time
 from collections import defaultdict
 from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -25,7 +26,7 @@ class Inbox:
     """The messages about one bucket, and the status that they get."""
 
     def __init__(self) -> None:
-        self.status, self.tests = 200, 0
+        self.status, self.tests, self.delay_seconds = 200, 0, 0.0
         self.statuses: list[int] = []
         self.records: list[dict[str, Any]] = []
         self.states: list[tuple[int, int, int]] = []
@@ -35,6 +36,7 @@ class Inbox:
         self.statuses.append(status := self.status)
         if message.get("Event") == "storage.container.state":
             self.states.append((status, message["Objects"], message["Bytes"]))
+        time.sleep(self.delay_seconds)
         if self.hangs_until:
             self.hangs_until.wait(120)
         if status == 200:

@@ -81,7 +81,7 @@ class Cluster(Servers):
     def __init__(self, network: Network, scratch: Path, stack: contextlib.ExitStack) -> None:
         super().__init__(network)
         self.binary = os.environ["CAIRN_TEST_BIN"]
-        self.scratch = scratch
+        self.scratch, self.credentials = scratch, f"{scratch}/node1/credentials.toml"
         self.cairn(f"secret new {scratch}/secret").check_returncode()
         self.servers = {host: self.start(host) for host in network.hosts}
         for server in self.servers.values():
@@ -129,7 +129,7 @@ class Cluster(Servers):
         wait_until("the leaders are spread", lambda: max(self.partitions_led().values()) <= most or None)
 
     def cairn(self, line: str) -> subprocess.CompletedProcess[str]:
-        environment = {"CAIRN_CREDENTIALS": f"{self.scratch}/node1/credentials.toml"}
+        environment = {"CAIRN_CREDENTIALS": self.credentials}
         return subprocess.run([self.binary, *line.split()], env=environment, capture_output=True, text=True)
 
     def status(self) -> Any:

@@ -10,6 +10,7 @@ import pytest
 from namespaces import Network
 from servers import MIB, Cluster
 
+from support.advice import follow
 from support.waiting import wait_until
 
 
@@ -41,8 +42,7 @@ def test_only_an_end_of_a_broken_link_may_stop(cluster):
     assert refusal.returncode == 1 and f"node{one} cannot reach node{other}" in refusal.stdout
     assert cluster.cairn(f"cluster health --without node{leader}").returncode == 1
     cluster.cairn(f"cluster health --may-stop node{one} --wait 1m").check_returncode()
-    cluster.network.heal()
-    cluster.wait_until_healthy()
+    follow(cluster, "link_broken", by_hand=cluster.network.heal, says="check the cables, routes and firewalls")
 
 
 @pytest.mark.parametrize("packets", ["all", "large"])
@@ -134,12 +134,14 @@ def test_a_slow_host_is_named_and_neither_leads_nor_serves_downloads(cluster):
     data = os.urandom(MIB)
     for number in range(16):
         assert cluster.put(healthy, str(number), data).status == 200
-    with cluster.network.throttled(slow, "10mbit"):
+    with contextlib.ExitStack() as throttle:
+        throttle.enter_context(cluster.network.throttled(slow, "10mbit"))
         wait_for("the slow host leads nothing", lambda: cluster.partitions_led()[slow] == 0)
         assert f"node{slow} is slow" in cluster.cairn("cluster status").stdout
         before = cluster.network.bytes_sent(slow)
         assert all(cluster.get(healthy, str(number)).body == data for number in range(16))
         assert cluster.network.bytes_sent(slow) - before < 2 * MIB
+        follow(cluster, "host_slow", by_hand=throttle.close, says=f"check the speed and the load of node{slow}")
 
 
 def test_a_gateway_that_is_cut_off_gives_up_before_its_timeout(cluster):
@@ -162,6 +164,7 @@ def test_uploads_go_on_beside_a_wrong_mtu(cluster, rank):
     assert cluster.put(healthy, "after", data).status == 200
     assert cluster.get(healthy, "after").body == data
     wait_for("the MTU is named", lambda: "MTU" in cluster.cairn("cluster status").stdout)
+    follow(cluster, "link_broken", by_hand=cluster.network.heal, says="check the MTU")
 
 
 @pytest.mark.parametrize("loss", ["kill", "isolate"])

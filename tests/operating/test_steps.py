@@ -1,0 +1,198 @@
+"""The printed steps lead to a healthy store. These are the findings that no test of their own feature provokes."""
+
+import os
+import shutil
+import signal
+from datetime import timedelta
+from pathlib import Path
+
+import pytest
+
+from support.advice import follow
+from support.alerts import Receiver
+from support.build import binary
+from support.clocks import wrong_clock
+from support.daemon import free_addresses
+from support.mounted_disks import MountedDisks
+from support.renderers import assert_renderers_agree
+from support.sets import SetCluster
+from support.sites import two_sites
+from support.store import Store
+from support.temporary import tmpfs
+from support.waiting import wait_until
+from support.webhooks import notify, webhook
+
+
+def new_store(*options, disks=(), settings=""):
+    store = Store("--partitions", "1", "--volume-silence", "2s", *options, settings=settings)
+    if disks:
+        list_disks(store, disks)
+    return store
+
+
+def list_disks(store, disks):
+    Path(store.directory, "cairn.toml").write_text(f"[server]\nvolumes = {list(map(str, disks))}\n")
+
+
+def put(store, name, *options, size=300_000):
+    store.cairn("object", "put", "--create-bucket", "films", name, "-", *options, input=os.urandom(size))
+
+
+def restart(store, clock_error=None):
+    store.stop()
+    if clock_error:
+        store.environment |= wrong_clock(clock_error)
+    store.start()
+
+
+def test_all_renderers_agree_on_a_lost_volume_and_on_its_return(tmp_path):
+    with Receiver() as receiver, new_store("--alert-url", receiver.url) as store:
+        put(store, "film")
+        assert assert_renderers_agree(store, receiver)["state"] == "healthy"
+        volume = Path(store.data, "volumes/3")
+        volume.rename(away := Path(store.data, "away"))
+        receiver.wait_for("degraded", "volume_down")
+        assert assert_renderers_agree(store, receiver)["state"] == "degraded"
+        follow(store, "volume_down", by_hand=lambda: away.rename(volume), says="bring back the directory", choose=None)
+        receiver.wait_for("healthy")
+        assert assert_renderers_agree(store, receiver)["state"] == "healthy"
+
+
+def test_a_late_scrub_and_a_weak_policy():
+    with new_store() as store:
+        for number in range(6):
+            put(store, str(number))
+        too_slow = "worker", "set", "scrub", "--rate", "1KiB", "--period", "10s"
+        store.cairn(*too_slow)
+        follow(store, "worker_late", choose="worker set scrub --rate", values={"RATE": "1GiB"})
+        store.cairn(*too_slow)
+        follow(store, "worker_late", choose="worker set scrub --period", values={"TIME": "30d"})
+
+        put(store, "weak", "--policy", "TWOCOPIES")
+        follow(store, "no_min_parity")
+
+
+@pytest.mark.needs("faketime")
+def test_small_objects_that_are_not_packed():
+    with new_store("--pack-after", "100ms", "--trust-clock") as store:
+        store.cairn("worker", "set", "packs", "--pause", "1h")
+        restart(store)
+        put(store, "small", size=1000)
+        restart(store, timedelta(minutes=11))
+        follow(store, ["packing_stalled", "worker_paused"])
+
+
+def test_a_backup_that_cannot_be_stored():
+    with new_store() as store:
+        def remove_logged_cause():
+            assert "cannot store a backup of the metadata" in store.log()
+            store.cairn("volume", "unlock", *range(1, 7))
+
+        store.cairn("volume", "lock", *range(1, 7))
+        store.cairn("worker", "run", "backup")
+        follow(store, "worker_failing", by_hand=remove_logged_cause, says="see the daemons' logs")
+
+
+def test_a_recovery():
+    with new_store("--listen", *free_addresses(1)) as store:
+        put(store, "earlier")
+        store.cairn("backup", backup := f"{store.directory}/backup")
+        put(store, "later")
+        store.stop()
+        shutil.rmtree(f"{store.data}/meta")
+        store.cairn("restore", backup, "--data", f"{store.data}/meta", "--address", store.ready["address"])
+        store.start()
+        follow(store, "recovering")
+        assert [row["name"] for row in store.rows("object", "list", "films")] == ["earlier", "later"]
+
+
+@pytest.mark.needs("mounts")
+def test_an_audit_log_on_a_full_disk(tmp_path):
+    with tmpfs(tmp_path / "log", "size=64k") as disk:
+        (filler := disk / "filler").write_bytes(bytes(64 << 10))
+        with new_store("--audit-file", str(disk / "audit.jsonl")) as store:
+            def free_space_and_write():
+                filler.unlink()
+                put(store, "logged")
+
+            put(store, "film")
+            follow(store, "audit_log_failing", by_hand=free_space_and_write, says="once a change is logged again")
+
+
+@pytest.mark.needs("mounts")
+def test_data_disks_without_a_share_of_the_secret_or_a_copy_of_the_metadata(tmp_path):
+    with MountedDisks(tmp_path, 3) as disks, new_store(disks=disks.paths) as store:
+        put(store, "film")
+        share = disks.paths[0] / "secret.share"
+        share.unlink()
+        share.mkdir()
+        follow(store, "secret_not_shared", by_hand=share.rmdir, says="check those disks")
+
+        def replace_disks():
+            for path in disks.paths[1:]:
+                disks.replace(path)
+
+        for path in disks.paths[1:]:
+            disks.destroy(path)
+        follow(store, "metadata_not_copied", by_hand=replace_disks, says="give up a dead data disk",
+               values={"VOLUME": "2 3"})
+
+
+@pytest.mark.needs("mounts")
+def test_a_goal_follows_the_hardware(tmp_path):
+    with MountedDisks(tmp_path, 3) as disks, new_store("--delete-grace", "1s", disks=disks.paths) as store:
+        def add_disks(count):
+            for _ in range(count):
+                disks.add()
+            list_disks(store, disks.paths)
+            store.process.send_signal(signal.SIGUSR1)
+            wait_until("the disks serve", lambda: store.json("cluster", "status")["volumes"]["up"] == len(disks.paths))
+
+        put(store, "film")
+        store.cairn("redundancy", "set", "--disk-failures", "1", "--yes")
+        add_disks(3)
+        follow(store, "cheaper_code")
+        follow(store, "stronger_goal")
+
+        for _ in range(2):
+            disks.destroy(disks.paths.pop())
+        wait_until("the volumes are down", lambda: store.json("cluster", "status")["volumes"]["down"] == 2)
+        store.cairn("volume", "rebuild", "5", "6", "--no-wait")
+        list_disks(store, disks.paths)
+        restart(store)
+        follow(store, "goal_unreachable", agrees=True)
+
+
+@pytest.mark.needs("faketime")
+def test_a_replication_whose_target_was_away():
+    with two_sites() as (a, b):
+        a.mirror_to(b)
+        b.stop()
+        a.put("late")
+        restart(a, later := timedelta(minutes=16))
+        follow(a, "replication_behind", by_hand=lambda: restart(b, later), says="check the gateways and the target")
+
+
+@pytest.mark.long
+def test_a_replica_set_without_a_majority(tmp_path):
+    with SetCluster(binary(), tmp_path, 2) as cluster:
+        cluster.grow(1)
+        lost = cluster.sets[1][:2]
+        for node in lost:
+            node.daemon.kill()
+        follow(cluster.root, "no_leader", by_hand=lambda: cluster.restart(lost), says="start", choose=None)
+
+
+@pytest.mark.long
+@pytest.mark.timeout(1800)
+def test_a_webhook_that_does_not_keep_up():
+    with webhook("plain") as settings, new_store(settings=settings) as store:
+        s3, bucket = store.user().s3, store.user().bucket()
+        s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+        inbox = notify(s3, bucket)
+        inbox.delay_seconds = 2
+        for batch in range(101):
+            markers = [{"Key": f"{batch}/{number}"} for number in range(1000)]
+            s3.delete_objects(Bucket=bucket, Delete={"Objects": markers, "Quiet": True})
+        follow(store, "events_behind", by_hand=lambda: setattr(inbox, "delay_seconds", 0),
+               says="check that its webhook keeps up")
