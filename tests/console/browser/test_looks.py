@@ -92,7 +92,7 @@ def test_the_sign_follows_the_losses_and_details_stay_open(new_tab, server_with_
     assert heading.evaluate(lines) == 1
 
     for disk, level, words in ((disks[0], "warning", "Degraded: survives 1 more loss"),
-                               (disks[1], "danger", "At risk: no redundancy left")):
+                               (disks[1], "danger", "Uploads fail, data at risk")):
         for entry in disk.iterdir():
             shutil.rmtree(entry) if entry.is_dir() else entry.unlink()
         shows(level, words)

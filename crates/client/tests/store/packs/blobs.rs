@@ -8,6 +8,7 @@ use cairn_client::{
 };
 use meta::packs::{BlobPurpose, PackMove, PartitionHandle};
 use model::{Error, Extent};
+use operator::ClientExt;
 
 const SIZE: usize = 4000;
 
@@ -73,6 +74,21 @@ async fn after_a_lost_response_chunks_are_deleted_only_if_the_abort_wins() {
     wait_for("the deletion", || fixture.cluster.chunk_file_count() == 6).await;
     assert_readable(&fixture.cluster.client, &[SIZE]).await;
     fixture.cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_corrupt_inline_object_is_reported_until_it_is_deleted() {
+    let PackFixture { cluster, partition, .. } = PackFixture::new().await;
+    let corrupt_objects = async || {
+        let status = cluster.client.cluster().status().await.unwrap().remove(0).status.unwrap();
+        status.facts.corrupt_small_objects
+    };
+    partition.note_corrupt(partition.inline_objects(0, 1, 1).unwrap()[0].number);
+    assert_eq!(corrupt_objects().await, 1);
+    delete(&cluster, SIZE).await;
+    assert_eq!(corrupt_objects().await, 0);
+    drop(partition);
+    cluster.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -10,7 +10,8 @@ use model::{
 /// A replica records the calls of its source every 30 seconds.
 const MAX_SILENCE: u64 = 90 * SECOND;
 
-/// A bucket is compared with its target daily.
+/// A bucket is compared with its target daily, or after this many times the duration of its last comparison.
+const REST_FACTOR: u64 = 20;
 const MAX_UNCOMPARED: u64 = 3 * DAY;
 
 /// One finding for each role in which a mirror works.
@@ -38,11 +39,13 @@ pub(super) fn mirror_trouble(survey: &Survey, mirror: &AccountMirror) -> Option<
 }
 
 pub(super) fn not_compared(survey: &Survey, status: &ReplicationStatus) -> Option<Finding> {
-    let ended = status.compared.as_ref().and_then(|comparison| comparison.ended);
-    let age = status.time.saturating_sub(ended.unwrap_or(status.started));
+    let last = status.compared.as_ref().and_then(|last| Some((last.started, last.ended?)));
+    let (started, ended) = last.unwrap_or((status.started, status.started));
+    let age = status.time.saturating_sub(ended);
+    let max_age = MAX_UNCOMPARED.max(ended.saturating_sub(started).saturating_mul(REST_FACTOR));
     // A pause and a failure have findings of their own.
     let is_running = status.paused.is_none() && status.error.is_none() && !status.worker_paused;
-    let is_overdue = age > MAX_UNCOMPARED && status.comparison.is_none() && uptime(survey) > HOUR;
+    let is_overdue = age > max_age && status.comparison.is_none() && uptime(survey) > HOUR;
     (is_running && is_overdue).then(|| Finding::ReplicationNotCompared {
         account: status.account.clone(),
         bucket: status.container.clone(),
