@@ -5,6 +5,7 @@
 use crate::harness::{
     Scene, Store, empty_volume, eventually, get, seeded_bytes, server_arguments, volumes_of,
 };
+use diagnosis::{Kind, Severity};
 use serde_json::Value;
 use std::{collections::BTreeSet, time::Duration};
 
@@ -138,11 +139,30 @@ fn server_exports_every_metric_that_dashboards_and_alerts_use() {
     });
 }
 
+/// The kinds that the only expression with `cairn_findings` leaves out.
+fn excluded_findings(expressions: &[String]) -> BTreeSet<&str> {
+    let mut selectors =
+        expressions.iter().filter_map(|it| it.split_once("cairn_findings{kind!~\""));
+    let (_, rest) = selectors.next().unwrap();
+    assert!(selectors.next().is_none());
+    rest.split_once('"').unwrap().0.split('|').collect()
+}
+
+#[test]
+fn alerts_and_dashboards_leave_out_only_notes_and_planned_work() {
+    let is_harmless = |kind: &&Kind| kind.has_series() && kind.severity() < Severity::Warning;
+    let mut kinds = BTreeSet::from_iter(Kind::ALL.iter().filter(is_harmless).map(|it| it.name()));
+    assert_eq!(excluded_findings(&dashboard_expressions()), kinds);
+    // These have rules of their own.
+    kinds.extend(["problem", "replication_behind"]);
+    assert_eq!(excluded_findings(&alert_expressions()), kinds);
+}
+
 /// The reported tolerance is a lower bound, which dips for a moment after any loss. Alerts must not fire on that dip.
 #[test]
 fn alerts_on_the_tolerance_have_a_delay() {
     let text = std::fs::read_to_string(format!("{DEPLOY}/alerts.yml")).unwrap();
-    for name in ["CairnNoToleranceLeft", "CairnLessThanWhole"] {
+    for name in ["CairnCritical", "CairnNoToleranceLeft", "CairnLessThanWhole"] {
         let rule = text.split("- alert: ").find(|rule| rule.starts_with(name)).unwrap();
         assert!(rule.contains(" for: "), "{rule}");
     }

@@ -1,4 +1,4 @@
-# For `promtool test rules`: the alerts on requests and space. Two nodes export sizes, as after a change of leader.
+# For `promtool test rules`: the alerts on requests, problems and findings.
 rule_files: [../../deploy/alerts.yml]
 tests:
   - name: just within the thresholds
@@ -10,16 +10,6 @@ tests:
       - {series: 'cairn_gateway_request_duration_seconds_bucket{operation="HeadObject", le="1"}', values: 0+91x90}
       - {series: 'cairn_gateway_request_duration_seconds_bucket{operation="HeadObject", le="2.5"}', values: 0+100x90}
       - {series: 'cairn_gateway_request_duration_seconds_bucket{operation="HeadObject", le="+Inf"}', values: 0+100x90}
-      - {series: 'cairn_capacity_bytes', values: 100000+0x90}
-      - {series: 'cairn_free_bytes', values: 30000-2x90}
-      - {series: 'cairn_account_bytes{account="a", kind="current", instance="1"}', values: 50+0x90}
-      - {series: 'cairn_account_bytes{account="a", kind="current", instance="2"}', values: 50+0x90}
-      - {series: 'cairn_account_bytes{account="a", kind="old", instance="1"}', values: 39+0x90}
-      - {series: 'cairn_account_quota_bytes{account="a"}', values: 100+0x90}
-      - {series: 'cairn_bucket_bytes{account="a", bucket="b", kind="current", instance="1"}', values: 50+0x90}
-      - {series: 'cairn_bucket_bytes{account="a", bucket="b", kind="current", instance="2"}', values: 50+0x90}
-      - {series: 'cairn_bucket_bytes{account="a", bucket="b", kind="old", instance="1"}', values: 39+0x90}
-      - {series: 'cairn_bucket_quota_bytes{account="a", bucket="b"}', values: 100+0x90}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 90m
@@ -33,16 +23,6 @@ tests:
       - {series: 'cairn_gateway_request_duration_seconds_bucket{operation="HeadObject", le="1"}', values: 0+89x90}
       - {series: 'cairn_gateway_request_duration_seconds_bucket{operation="HeadObject", le="2.5"}', values: 0+100x90}
       - {series: 'cairn_gateway_request_duration_seconds_bucket{operation="HeadObject", le="+Inf"}', values: 0+100x90}
-      - {series: 'cairn_capacity_bytes', values: 100000+0x90}
-      - {series: 'cairn_free_bytes', values: 30000-4x90}
-      - {series: 'cairn_account_bytes{account="a", kind="current", instance="1"}', values: 50+0x90}
-      - {series: 'cairn_account_bytes{account="a", kind="current", instance="2"}', values: 50+0x90}
-      - {series: 'cairn_account_bytes{account="a", kind="old", instance="1"}', values: 41+0x90}
-      - {series: 'cairn_account_quota_bytes{account="a"}', values: 100+0x90}
-      - {series: 'cairn_bucket_bytes{account="a", bucket="b", kind="current", instance="1"}', values: 50+0x90}
-      - {series: 'cairn_bucket_bytes{account="a", bucket="b", kind="current", instance="2"}', values: 50+0x90}
-      - {series: 'cairn_bucket_bytes{account="a", bucket="b", kind="old", instance="1"}', values: 41+0x90}
-      - {series: 'cairn_bucket_quota_bytes{account="a", bucket="b"}', values: 100+0x90}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 90m
@@ -50,9 +30,6 @@ tests:
           - {labels: '{alertname="CairnRequestsFail"}', value: 1}
           - {labels: '{alertname="CairnRequestsSlow"}', value: 1}
           - {labels: '{alertname="CairnRequestsLimited"}', value: 1}
-          - {labels: '{alertname="CairnFullSoon"}', value: 1}
-          - {labels: '{alertname="CairnAccountNearQuota"}', value: 1}
-          - {labels: '{alertname="CairnBucketNearQuota"}', value: 1}
   - name: an overdue lock has an alert of its own
     interval: 1m
     input_series:
@@ -62,3 +39,18 @@ tests:
         eval_time: 5m
         exp_samples:
           - {labels: '{alertname="CairnClockOverdue"}', value: 1}
+  - name: a problem is reported once, and a note never
+    interval: 1m
+    input_series:
+      - {series: 'cairn_health_state', values: 3+0x20}
+      - {series: 'cairn_problems{kind="keys_lost"}', values: 1+0x20}
+      - {series: 'cairn_findings{kind="keys_lost"}', values: 1+0x20}
+      - {series: 'cairn_findings{kind="shared_disk"}', values: 1+0x20}
+      - {series: 'cairn_findings{kind="below_goal"}', values: 1+0x20}
+    promql_expr_test:
+      - expr: count by (alertname, kind) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="CairnCritical"}', value: 1}
+          - {labels: '{alertname="CairnProblem", kind="keys_lost"}', value: 1}
+          - {labels: '{alertname="CairnFinding", kind="below_goal"}', value: 1}

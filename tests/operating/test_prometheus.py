@@ -136,10 +136,10 @@ def test_every_panel_evaluates(prometheus, dashboard):
 
 @pytest.mark.needs("prometheus")
 def test_every_rule_evaluates_and_a_full_bucket_is_noticed(prometheus):
-    prometheus.expect('ALERTS{alertname="CairnBucketNearQuota", bucket="films"}', 1)
+    prometheus.expect('ALERTS{alertname="CairnFinding", kind="near_quota"}', 1)
     [group] = prometheus.get("rules")["groups"]
     assert [rule for rule in group["rules"] if rule["health"] != "ok"] == []
-    assert prometheus.values('ALERTS{alertname=~"CairnRequests.*|CairnAccountNearQuota"}') == []
+    assert prometheus.values('ALERTS{alertname=~"CairnRequests.*|CairnCritical"}') == []
 
 
 @pytest.mark.needs("prometheus")
