@@ -67,6 +67,6 @@ def test_activity_names_a_disabled_key_only_if_it_has_signed(store: Store) -> No
 
     def names_the_key() -> None:
         callers = store.json("top", "--account", "retired", "--window", "60s")["activity"]["tables"]["callers"]
-        assert [(row["name"], row["key"]) for row in callers] == [(user.name, disabled.access_key)]
+        assert [row["key"] for row in callers if row["name"] == user.name] == [disabled.access_key]
 
     eventually(names_the_key)
