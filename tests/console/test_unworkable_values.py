@@ -118,6 +118,7 @@ def test_a_quota_without_room_needs_a_confirmation(store, main, bucket, browser)
     assert "uploads will fail" in notes(store, "bucket", "set", bucket, "-a", main.account, "--quota", "12")
     counted = notes(store, "bucket", "set", bucket, "-a", main.account, "--quota", "13", "-p", "quota-count=3")
     assert "3 objects" in counted
+    assert "uploads will fail" in notes(store, "bucket", "create", "roomless", "--quota", "0")
     assert "account empty holds 0 B" in notes(store, "account", "create", "empty", "--quota", "0")
     assert notes(store, "account", "set", "empty", "--quota", "1GiB") == ""
 

@@ -68,9 +68,6 @@ pub async fn create(
     let containers = input::parse_all(containers, input::container)?;
     let has_settings =
         policy.is_some() || versioning.is_some() || quota.is_some() || !properties.is_empty();
-    if quota == Some(0) {
-        output.warning("--quota 0 sets no quota");
-    }
     let create_one = async |container: &ContainerName| -> anyhow::Result<()> {
         let mut create = client.create_container(account, container).properties(properties.clone());
         if let Some(policy) = &policy {
@@ -105,14 +102,14 @@ pub async fn create(
             if policy.is_some() {
                 warn_of_policy(client, container, policy.as_ref(), output).await;
             }
-            if has_quota(&properties) {
+            if quota == Some(0) || has_quota(&properties) {
                 unworkable::warn_of_bucket_quota(client, account, container, output).await;
             }
         } else if has_settings {
             let existing = client.show_container(account, container).await?;
             let has_all = policy.as_ref().is_none_or(|name| existing.policy.as_ref() == Some(name))
                 && versioning.is_none_or(|mode| existing.versioning == mode)
-                && quota.is_none_or(|bytes| existing.byte_limit().unwrap_or(0) == bytes)
+                && quota.is_none_or(|bytes| existing.byte_limit() == Some(bytes))
                 && properties
                     .iter()
                     .all(|(key, value)| existing.properties.get(key) == Some(value));
