@@ -19,7 +19,7 @@ from support.daemon import ANY_PORT
 from support.issuer import Issuer, client
 from support.sets import SetCluster
 from support.sites import two_sites
-from support.store import MIB, Store, raises_s3_error
+from support.store import MIB, Store, User, raises_s3_error
 from support.temporary import tmpfs
 from support.waiting import wait_until
 
@@ -54,6 +54,16 @@ def assert_only_warns(store, kind):
     assert wait_for(store, kind)["state"] == "attention"
     store.cairn("cluster", "status", "--check")
     store.cairn("ready", store.ready["address"])
+
+
+def assert_healthy(store):
+    """The first complete report has only notes. On a busy machine, a report may lack some records."""
+    def complete_steps():
+        steps = json.loads(status(store, "--json").stdout)["steps"]
+        return all(step["kind"] != "not_checked" for step in steps) and steps
+
+    steps = wait_until("a report is complete", complete_steps, pause=0.3)
+    assert [step for step in steps if step["severity"] != "note"] == []
 
 
 def restart(store, clock_error):
@@ -127,7 +137,7 @@ def test_a_store_that_was_off_for_a_week_is_healthy_and_a_key_near_its_end_is_no
         store.cairn("worker", "run", "backup", "--wait", "2m")
         restart(store, 7 * DAY)
         store.cairn("cluster", "status", "--wait", "2m")
-        assert store.json("status")["state"] == "healthy"
+        assert_healthy(store)
 
         restart(store, 15 * DAY)
         store.cairn("cluster", "status", "--wait", "2m")
@@ -149,8 +159,10 @@ def test_quotas_of_bytes_and_objects():
         rules = [{"Effect": effect, "Action": action, "Resource": "*"}
                  for effect, action in (("Allow", "*"), ("Deny", "cairn:GetUsage"))]
         policy = json.dumps({"Version": "2012-10-17", "Statement": rules})
-        monitor = store.user("ops:monitor", "operator").with_new_key(policy=policy)
-        assert json.loads(with_key(monitor, "status", "--json").stdout)["state"] == "healthy"
+        store.cairn("user", "create", "monitor", "--role", "operator")
+        monitor = User(store, "monitor").with_new_key(policy=policy)
+        shown = with_key(monitor, "status", "--json").stdout
+        assert '"steps"' in shown and "quota" not in shown
         assert "quota" not in with_key(store.user(), "status").stdout
 
         follow(store, "near_quota", values={"SIZE": "1GiB", "NUMBER": "100"})
@@ -185,7 +197,7 @@ def test_disks_that_fill_up(tmp_path):
                 os.posix_fallocate(filler.fileno(), 0, shutil.disk_usage(directory).free - leaving)
 
         with store:
-            assert store.json("status")["state"] == "healthy"
+            assert_healthy(store)
             fill(disk, 95 * MIB)
             assert_only_warns(store, "full_soon")
             follow(store, "full_soon", by_hand=(disk / "filler").unlink, says="add disks or delete objects")
@@ -209,7 +221,11 @@ def test_a_drain_without_a_target(tmp_path):
         store.cairn("policy", "set", "SIX", "ec/algo=rs_vand,k=4,m=2", "--default")
         store.cairn("volume", "lock", "7")
         put(store, "photos", "cat", MIB)
+        store.cairn("worker", "set", "moves", "--pause", "1h")
+        store.cairn("volume", "unlock", "7")
         store.cairn("volume", "drain", "1")
+        store.cairn("volume", "lock", "7")
+        store.cairn("worker", "set", "moves", "--resume")
         wait_for(store, "drain_stuck")
         follow(store, "drain_stuck", choose="volume unlock")
 

@@ -344,8 +344,8 @@ impl Finding {
             Self::DeclarationsUnapplied { daemon, declarations } => {
                 let text = format!("{daemon} has not applied all its declarations: {}", declarations.join("; "));
                 Wording::new("apply", text).step(text!(
-                    Say "correct that daemon's variables or file, and restart it; if it has a file, ",
-                    Run "apply FILE", Say " enforces that"
+                    Say "correct that daemon's variables or file, or enforce its file with ", Run "apply FILE",
+                    Say "; then restart it"
                 ))
             }
 

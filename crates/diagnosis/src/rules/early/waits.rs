@@ -1,19 +1,30 @@
 //! Work that would wait without end.
 
-use super::{DAY, SECOND, uptime};
+use super::{DAY, HOUR, SECOND, uptime};
 use crate::{Finding, Records, RepairStatus, Survey, leaders};
 use model::{Administrative, JobKind, Worker};
 
-/// How long a job may be due while no gateway runs jobs. A restart of the only gateway takes less.
+/// How long a job may be due while no gateway runs. A restart of the only gateway takes less.
 const MAX_WAIT_WITHOUT_GATEWAY: u64 = 15 * SECOND;
 
 /// Fewer failed repairs may be those of a volume that has just gone down.
 const MIN_FAILED_REPAIRS: u64 = 10;
 
 pub(super) fn jobs_not_taken(survey: &Survey, records: &Records) -> Option<Finding> {
-    let has_gateway = survey.nodes.iter().any(|node| !node.facts.gateway_workers.is_empty());
-    let max_wait = if has_gateway { DAY } else { MAX_WAIT_WITHOUT_GATEWAY };
-    let of_buckets = records.jobs.iter().map(|job| match job.kind {
+    let facts = || survey.nodes.iter().map(|node| &node.facts);
+    let max_wait = if facts().any(|it| !it.gateway_workers.is_empty()) {
+        // Only busy workers are reported, so the job may wait for its turn.
+        DAY
+    } else if facts().any(|it| !it.gateway_checks.is_empty()) {
+        // After a jump of the clock, lifecycle rules wait for 15 minutes.
+        HOUR
+    } else {
+        MAX_WAIT_WITHOUT_GATEWAY
+    };
+    // Lifecycle rules wait for the end of a recovery.
+    let is_recovering = survey.nodes.iter().any(|node| node.recovering);
+    let active = records.jobs.iter().filter(|job| !is_recovering || job.kind != JobKind::Lifecycle);
+    let of_buckets = active.map(|job| match job.kind {
         JobKind::Lifecycle => (Worker::Lifecycle, job.due),
         JobKind::Notifications => (Worker::Notifications, job.due),
     });
