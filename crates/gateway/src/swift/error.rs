@@ -1,6 +1,6 @@
 //! Error responses.
 
-use crate::{http::path::escape, swift::bulk::report::status_line};
+use crate::http::path::escape;
 use http::{HeaderName, HeaderValue, Response, StatusCode, header};
 use std::borrow::Cow;
 use transport::{Body, full_body};
@@ -99,6 +99,11 @@ impl SwiftError {
         }
         response
     }
+}
+
+/// A status with its reason.
+pub fn status_line(status: StatusCode) -> String {
+    format!("{} {}", status.as_u16(), status.canonical_reason().unwrap_or("Unknown"))
 }
 
 /// The explanation of a status for the client.

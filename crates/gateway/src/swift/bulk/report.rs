@@ -3,7 +3,7 @@
 use crate::{
     objects::audit_trail::OutcomeInBody,
     swift::{
-        error::SwiftError,
+        error::{SwiftError, status_line},
         listing::{ListingFormat, escape_xml},
     },
 };
@@ -98,11 +98,6 @@ fn plain_text(value: &Value) -> String {
         Value::String(text) => text.clone(),
         value => value.to_string(),
     }
-}
-
-/// A status with its reason.
-pub fn status_line(status: StatusCode) -> String {
-    format!("{} {}", status.as_u16(), status.canonical_reason().unwrap_or("Unknown"))
 }
 
 /// The report format that the client accepts.

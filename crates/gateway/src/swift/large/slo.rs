@@ -277,7 +277,7 @@ async fn validate_segments(
         };
         let outcome = match head {
             Ok(head) => object_entry(segment, head, index == last),
-            Err(error) => Err(vec![report::status_line(error.status)]),
+            Err(error) => Err(vec![error.report_entry()]),
         };
         match outcome {
             Ok((entry, length)) => {
