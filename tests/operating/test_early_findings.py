@@ -19,7 +19,7 @@ from support.daemon import ANY_PORT
 from support.issuer import Issuer, client
 from support.sets import SetCluster
 from support.sites import two_sites
-from support.store import MIB, Store, User, raises_s3_error
+from support.store import MIB, Store, raises_s3_error
 from support.temporary import tmpfs
 from support.waiting import wait_until
 
@@ -146,7 +146,7 @@ def test_a_store_that_was_off_for_a_week_is_healthy_and_a_key_near_its_end_is_no
         follow(store, "key_expiring", choose="key set", values={"TIME": "90d"})
 
 
-def test_quotas_of_bytes_and_objects():
+def test_quotas_of_bytes_and_objects(tmp_path):
     with Store() as store:
         put(store, "bytes", "one", 95_000)
         put(store, "objects", "one", 1)
@@ -159,10 +159,11 @@ def test_quotas_of_bytes_and_objects():
         rules = [{"Effect": effect, "Action": action, "Resource": "*"}
                  for effect, action in (("Allow", "*"), ("Deny", "cairn:GetUsage"))]
         policy = json.dumps({"Version": "2012-10-17", "Statement": rules})
-        store.cairn("user", "create", "monitor", "--role", "operator")
-        monitor = User(store, "monitor").with_new_key(policy=policy)
-        shown = with_key(monitor, "status", "--json").stdout
-        assert '"steps"' in shown and "quota" not in shown
+        store.cairn("user", "create", "monitor", "--role", "operator", "--out", tmp_path / "monitor.toml")
+        store.cairn("iam", "policy", "put", "no-usage", "-", input=policy.encode())
+        store.cairn("iam", "user", "set", "monitor", "--attach", "no-usage")
+        shown = run(store, {"CAIRN_CREDENTIALS": str(tmp_path / "monitor.toml")}, "status", "--json")
+        assert '"steps"' in shown.stdout and "quota" not in shown.stdout, shown
         assert "quota" not in with_key(store.user(), "status").stdout
 
         follow(store, "near_quota", values={"SIZE": "1GiB", "NUMBER": "100"})
@@ -174,8 +175,8 @@ def test_early_warnings_hold_up_no_restart(tmp_path):
             steps = json.loads(cluster.root.run("status", "--json").stdout)["steps"]
             return {"near_quota", "audit_log_failing"} <= {step["kind"] for step in steps}
 
-        cluster.root.cli("object", "put", "--create-bucket", "full", "one", "-", data=b"x" * 1000)
-        cluster.root.cli("bucket", "set", "full", "--quota", "1000")
+        cluster.root.cli("object", "put", "--create-bucket", "full", "one", "-", "--timeout", "50s", data=b"x" * 1000)
+        cluster.root.cli("bucket", "set", "full", "--quota", "1000", "--timeout", "50s")
         gateway = cluster.start("gateway", ANY_PORT, "--admin-listen", ANY_PORT, "--audit-file", "/dev/full")
         gateway.ready()
         wait_until("both warnings are shown", has_warnings, pause=0.3)
@@ -254,7 +255,7 @@ def test_jobs_that_no_gateway_takes():
 
         usual, admin = store.options, store.user()
         admin.s3.put_bucket_lifecycle_configuration(Bucket=admin.bucket(), LifecycleConfiguration=EXPIRE_ALL)
-        restart_with("--s3-listen", "none")
+        restart_with(*(f"--{api}-listen=none" for api in ("s3", "swift", "cdn", "website", "console")))
         assert_only_warns(store, "jobs_not_taken")
         follow(store, "jobs_not_taken", by_hand=restart_with, says="start a gateway that serves S3")
 

@@ -1,5 +1,6 @@
 //! The one judgement of a cluster's health. Commands, the console, metrics and alerts only render it.
 
+mod early;
 mod facts;
 
 pub use facts::{Facts, Records};

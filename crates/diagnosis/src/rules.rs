@@ -2,7 +2,6 @@
 
 pub(crate) mod copies;
 pub(crate) mod daemons;
-pub(crate) mod early;
 pub(crate) mod events;
 mod layout;
 pub(crate) mod nodes;

@@ -19,10 +19,10 @@ pub(crate) fn node_status(message: v1::NodeStatus) -> NodeStatus {
     let mut reported_links = message.links.iter().flat_map(|report| &report.links);
     let busy = message.links.iter().filter(|report| report.processors_exhausted);
     let stalled = message.gateways.iter().filter(|gateway| gateway.stalled);
-    let checks = message
-        .gateways
-        .iter()
-        .filter_map(|gateway| Some((gateway.gateway.clone(), gateway.checks.clone()?.into())));
+    let checks = message.gateways.iter().map(|gateway| {
+        // A gateway of 0.5 sends no checks.
+        (gateway.gateway.clone(), gateway.checks.clone().unwrap_or_default().into())
+    });
     let facts = NodeFacts {
         gateway_checks: checks.collect(),
         uptime_seconds: message.uptime_seconds,

@@ -1,8 +1,9 @@
 //! Everything that is collected for a report.
 
+use super::early;
 use crate::{
     Finding, Kind, RecoveryStep, Survey, daemon_findings, replication_warnings,
-    rules::{daemons::service_findings, early},
+    rules::daemons::service_findings,
 };
 use model::{
     AccessKey, Job, PartitionId, ReplicationStatus, SetsReport, SpaceForecast, UsageReport,

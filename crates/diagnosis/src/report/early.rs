@@ -18,7 +18,7 @@ const DAY: u64 = 24 * HOUR;
 /// Tenants can cause any number of some findings, which must not bury the others.
 const MAX_OF_A_KIND: usize = 10;
 
-pub(crate) fn findings(survey: &Survey, records: &Records) -> Vec<Finding> {
+pub(super) fn findings(survey: &Survey, records: &Records) -> Vec<Finding> {
     let mut findings = gateways::findings(&survey.nodes);
     let objects = survey.nodes.iter().map(|node| node.facts.corrupt_small_objects).max();
     if let Some(objects @ 1..) = objects {
