@@ -126,6 +126,14 @@ def test_a_dead_disk_and_its_recovery_arrive_also_across_restarts(tmp_path):
             assert [alert["state"] for alert in receiver.alerts] == ["degraded", "healthy"]
 
 
+def forget_the_start(receiver):
+    """On a busy machine, a new cluster lacks volumes for long enough to send an alert."""
+    time.sleep(QUIET_SECONDS)
+    if receiver.alerts:
+        receiver.wait_for("healthy")
+    receiver.alerts.clear()
+
+
 class Cluster:
     """Three servers with three volumes each, in the order in which they take turns. Each has its own variables."""
 
@@ -162,8 +170,9 @@ def test_a_cluster_sends_a_dead_host_a_lost_majority_and_each_recovery_once(tmp_
     with Receiver() as receiver, contextlib.ExitStack() as stack:
         cluster = Cluster(tmp_path, stack, {"CAIRN_ALERT_URL": receiver.url})
         first, second, third = cluster.daemons
+        forget_the_start(receiver)
         assert [row["outcome"] for row in cluster.root.cli("alert", "test")] == ["accepted", "not_set"] * 3
-        time.sleep(QUIET_SECONDS)
+        wait_until("the tests arrive", lambda: len(receiver.alerts) >= 3)
         assert [alert["state"] for alert in receiver.alerts] == ["test"] * 3
         receiver.alerts.clear()
 
@@ -198,6 +207,7 @@ def test_one_node_that_reaches_the_receiver_is_enough_and_a_rolling_restart_repe
         first, second, third = cluster.daemons
         cluster.restart(second, CAIRN_ALERT_URL="")
         cluster.restart(third, http_proxy=receiver.address)
+        forget_the_start(receiver)
         cluster.root.cli("worker", "set", "scrub", "--pause", "1h")
         report("a warning", receiver.wait_for("attention", "worker_paused"))
 
