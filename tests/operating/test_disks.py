@@ -272,7 +272,9 @@ def test_later_objects_are_salvaged_after_a_rollback_of_the_metadata(tmp_path):
 @pytest.mark.parametrize("is_full", [False, True])
 def test_uploads_work_with_a_new_disk_and_only_a_full_store_needs_the_rebalance(tmp_path, is_full):
     with contextlib.ExitStack() as stack:
-        disks = [stack.enter_context(tmpfs(tmp_path / name, "size=40m")) for name in "abc"]
+        # With a smaller third disk, the store would still be reported as nearly full.
+        sizes = {"a": 40, "b": 40, "c": 80}
+        disks = [stack.enter_context(tmpfs(tmp_path / name, f"size={size}m")) for name, size in sizes.items()]
         store = stack.enter_context(new_store(disks[:2], "--reserve", "4MiB", "--repair-room", "25"))
         bucket = store.user().bucket()
         names = map(str, itertools.count())

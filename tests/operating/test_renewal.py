@@ -10,7 +10,7 @@ import subprocess
 import pytest
 
 from support import webhooks
-from support.advice import follow
+from support.advice import follow, paste, printed_steps
 from support.console import ConsoleSession
 from support.store import Store, User, raises_s3_error
 from support.waiting import eventually_true
@@ -130,17 +130,15 @@ def test_a_renewal_restores_nothing_and_reports_its_failure():
         eventually_true(lambda: works("APPKEY", "first secret"))
         eventually_true(lambda: not is_reported(b"cannot renew the secrets"))
 
-        follow(store, "declarations_unapplied", choose="apply", values={"FILE": f"{store.directory}/store.toml"})
-        assert works("GONEKEY", "second secret")
-
-        def correct_and_restart():
-            write(store, "store.toml", DECLARATIONS)
+        def apply_and_restart():
+            [step] = printed_steps(store, ["declarations_unapplied"])
+            paste(store, *step["commands"], {"FILE": f"{store.directory}/store.toml"})
             store.stop()
             store.start()
 
-        store.cairn("key", "delete", "GONEKEY")
         renew(gone="third secret")
-        follow(store, "declarations_unapplied", by_hand=correct_and_restart, says="and restart it", choose=None)
+        follow(store, "declarations_unapplied", by_hand=apply_and_restart, says="restart it", choose=None)
+        assert works("GONEKEY", "third secret")
 
 
 def openssl(directory, line):

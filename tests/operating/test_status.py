@@ -50,7 +50,7 @@ def test_a_trial_is_healthy_but_survives_no_lost_disk(tmp_path):
         assert shown["stored"] == {"buckets": 1, "objects": 1, "bytes": 1 << 20}
 
         store.cairn("worker", "set", "scrub", "--pause", "1h")
-        expect(store, 0, "needs attention", "next: `cairn worker set scrub --resume`", "`cairn cluster health`")
+        expect(store, 0, "needs attention", "next: `cairn worker set scrub --resume ", "`cairn cluster health`")
         follow(store, "worker_paused")
 
         store.cairn("user", "create", "default:bob", "--role", "reader", "--out", tmp_path / "bob.toml")

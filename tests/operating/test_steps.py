@@ -24,7 +24,8 @@ from support.webhooks import notify, webhook
 
 
 def new_store(*options, disks=(), settings=""):
-    store = Store("--partitions", "1", "--volume-silence", "2s", *options, settings=settings)
+    store = Store("--listen", *free_addresses(1), "--partitions", "1", "--volume-silence", "2s", *options,
+                  settings=settings)
     if disks:
         list_disks(store, disks)
     return store
@@ -58,43 +59,37 @@ def test_all_renderers_agree_on_a_lost_volume_and_on_its_return(tmp_path):
         assert assert_renderers_agree(store, receiver)["state"] == "healthy"
 
 
-def test_a_late_scrub_and_a_weak_policy():
-    with new_store() as store:
-        for number in range(6):
-            put(store, str(number))
-        too_slow = "worker", "set", "scrub", "--rate", "1KiB", "--period", "10s"
-        store.cairn(*too_slow)
-        follow(store, "worker_late", choose="worker set scrub --rate", values={"RATE": "1GiB"})
+def test_a_late_scrub_and_a_weak_policy(tmp_path):
+    with new_store(disks=[tmp_path / "a", tmp_path / "b"]) as store:
+        store.cairn("storage-policy", "set", "SHORT", "plain/nb_copy=2", "--chunk-blocks", "1", "--default")
+        # The rate limit slows a pass only if that takes several steps, and a step reads up to 256 chunks.
+        put(store, "film", size=260 << 16)
+        too_slow = "worker", "set", "scrub", "--rate", "1KiB", "--period", "30s"
         store.cairn(*too_slow)
         follow(store, "worker_late", choose="worker set scrub --period", values={"TIME": "30d"})
+        store.cairn(*too_slow)
+        follow(store, "worker_late", choose="worker set scrub --rate", values={"RATE": "1GiB"})
 
-        put(store, "weak", "--policy", "TWOCOPIES")
+        put(store, "weak", "--policy", "SINGLE")
         follow(store, "no_min_parity")
 
 
 @pytest.mark.needs("faketime")
-def test_small_objects_that_are_not_packed():
-    with new_store("--pack-after", "100ms", "--trust-clock") as store:
-        store.cairn("worker", "set", "packs", "--pause", "1h")
-        restart(store)
-        put(store, "small", size=1000)
-        restart(store, timedelta(minutes=11))
-        follow(store, ["packing_stalled", "worker_paused"])
-
-
-def test_a_backup_that_cannot_be_stored():
-    with new_store() as store:
+def test_packs_and_backups_that_cannot_be_stored():
+    with new_store("--pack-after", "5m", "--trust-clock") as store:
         def remove_logged_cause():
             assert "cannot store a backup of the metadata" in store.log()
             store.cairn("volume", "unlock", *range(1, 7))
 
+        put(store, "small", size=1000)
         store.cairn("volume", "lock", *range(1, 7))
+        restart(store, timedelta(minutes=11))
         store.cairn("worker", "run", "backup")
-        follow(store, "worker_failing", by_hand=remove_logged_cause, says="see the daemons' logs")
+        follow(store, ["packing_stalled", "worker_failing"], by_hand=remove_logged_cause, says="see the daemons' logs")
 
 
 def test_a_recovery():
-    with new_store("--listen", *free_addresses(1)) as store:
+    with new_store() as store:
         put(store, "earlier")
         store.cairn("backup", backup := f"{store.directory}/backup")
         put(store, "later")

@@ -79,6 +79,8 @@ def printed_steps(store: Any, kinds: Sequence[str]) -> list[Step]:
         text = run(store, "status").stdout
         if any(step["severity"] == "note" for step in steps):
             text += run(store, "cluster", "health").stdout
+        if any(step["severity"] == "problem" for step in steps):
+            text += run(store, "cluster", "status").stdout
         for step in steps:
             # Of a problem's steps only the most urgent is printed.
             printed = [step["step"], step["text"]] if step["severity"] in ("problem", "critical") else [step["step"]]
