@@ -62,9 +62,10 @@ fn with_any_values(command: Command) -> Command {
     relaxed.mut_subcommands(with_any_values)
 }
 
-/// Why a command is not accepted. The placeholder of a format string stands for a value, or for optional flags.
+/// Why a command is not accepted. The placeholder of a format string stands for a value. At the end, or as `{flags}`,
+/// it may stand for optional flags.
 fn rejection(grammar: &Command, command: &str) -> Option<String> {
-    let words: Vec<_> = command.split_whitespace().collect();
+    let words: Vec<_> = command.split_whitespace().filter(|word| *word != "{flags}").collect();
     let mut first_error = None;
     for length in (1..=words.len()).rev() {
         let error = grammar.clone().try_get_matches_from(&words[..length]).err()?;
@@ -121,7 +122,7 @@ fn incomplete_commands_are_noticed() {
     {
         assert!(rejection(&grammar, command).is_some(), "{command}");
     }
-    for command in ["cairn volume rebuild {id}", "cairn redundancy set {flags}"] {
+    for command in ["cairn volume rebuild {id}", "cairn redundancy set {flags} --without ID"] {
         assert_eq!(rejection(&grammar, command), None, "{command}");
     }
 }
