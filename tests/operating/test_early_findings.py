@@ -178,7 +178,9 @@ def test_early_warnings_hold_up_no_restart(tmp_path):
         cluster.root.cli("object", "put", "--create-bucket", "full", "one", "-", "--timeout", "50s", data=b"x" * 1000)
         cluster.root.cli("bucket", "set", "full", "--quota", "1000", "--timeout", "50s")
         gateway = cluster.start("gateway", ANY_PORT, "--admin-listen", ANY_PORT, "--audit-file", "/dev/full")
-        gateway.ready()
+        tenant = cluster.tenant("acme")
+        tenant.s3_url = gateway.ready()["s3"]
+        tenant.ok("PUT", "/audited")
         wait_until("both warnings are shown", has_warnings, pause=0.3)
         cluster.root.cli("cluster", "status", "--wait", "2m")
         cluster.root.cli("cluster", "health", "--may-stop", cluster.sets[0][0].address, "--wait", "2m")
