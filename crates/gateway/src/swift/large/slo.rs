@@ -16,7 +16,7 @@ use crate::{
         audit_lines,
         bulk::report::{self, BulkReport},
         call::SwiftCall,
-        error::{SwiftError, SwiftResult},
+        error::{SwiftError, SwiftResult, status_line},
         expiry,
         large::{
             manifest::{SegmentInfo, SegmentSpec, etag, object_entry, parse, segment_path},
@@ -277,7 +277,7 @@ async fn validate_segments(
         };
         let outcome = match head {
             Ok(head) => object_entry(segment, head, index == last),
-            Err(error) => Err(vec![error.report_entry()]),
+            Err(error) => Err(vec![status_line(error.status)]),
         };
         match outcome {
             Ok((entry, length)) => {
