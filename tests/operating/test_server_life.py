@@ -137,9 +137,9 @@ class Life:
                 self.disks.mount(path)
         elif "bring back" in step and not away and not self.has_new_disks:
             return
-        elif re.match(r"add (disks|volumes|\d+ volume)", step):
-            self.add_disk()
         else:
+            if re.match(r"add (disks|volumes|\d+ volume)", step):
+                self.add_disk()
             if re.search("mount (a new one|new ones)", step):
                 for path in away:
                     self.disks.replace(path)
