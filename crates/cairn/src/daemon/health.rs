@@ -2,6 +2,7 @@
 //!
 //! A *tolerance* is the number of further losses that data survives.
 
+use super::meta::wait_until_ready;
 use client::Client;
 use diagnosis::{Facts, Health, Kind, Report, Severity};
 use meta::Node;
@@ -9,15 +10,20 @@ use metrics::gauge;
 use model::{PolicyName, SetId};
 use operator::health::{Local, Watcher};
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
-use tokio::{sync::watch, task::spawn_blocking};
+use tokio::{sync::watch, task::spawn_blocking, time::timeout};
 
 /// How often the node checks whether a new report is due.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long the first report waits for the node to be ready. A former member learns of its removal meanwhile, and must
+/// leave no series behind. A node without a majority is never ready, and must report that.
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The last report. `None` before the first, and if the last collection has failed.
 pub type Latest = watch::Receiver<Option<Arc<Report>>>;
 
 pub async fn run(node: Node, client: Client, sender: watch::Sender<Option<Arc<Report>>>) {
+    let _ = timeout(STARTUP_TIMEOUT, wait_until_ready(node.clone())).await;
     let mut watcher = Watcher::default();
     let mut policies = BTreeSet::new();
     let mut has_published = false;
