@@ -153,7 +153,7 @@ class Cluster:
             daemon.ready()
         self.root.wait_until_healthy()
         self.root.cli("object", "put", "--create-bucket", "photos", "cat", "-", data=os.urandom(1 << 20))
-        ids = {node["address"]: node["id"] for node in self.root.cli("cluster", "status")["nodes"]}
+        ids = {node["address"]: int(node["id"]) for node in self.root.cli("cluster", "status")["nodes"]}
         self.daemons = [self.daemons[addresses.index(address)] for address in sorted(ids, key=ids.get)]
 
     def restart(self, daemon, **variables):
@@ -217,4 +217,4 @@ def test_one_node_that_reaches_the_receiver_is_enough_and_a_rolling_restart_repe
         assert len(receiver.alerts) == 1, json.dumps(receiver.alerts, indent=1)
         cluster.root.cli("worker", "set", "scrub", "--resume")
         report("its end, from another node", receiver.wait_for("healthy"))
-        assert "sent an alert" in first.log()
+        wait_until("the first node logs its alert", lambda: "sent an alert" in first.log())

@@ -19,6 +19,8 @@ pub fn conditions(report: &Report) -> Conditions {
     for finding in report.findings().filter(|finding| finding.severity() >= Severity::Warning) {
         let kind = finding.name();
         let name = match (finding, finding.volume()) {
+            // A busy store causes this, and nobody can do anything about it. It only delays a recovery.
+            (Finding::NotChecked { .. }, _) => None,
             (Finding::NodeSilent { node, .. }, _) => Some(format!("{kind} {node}")),
             // After a restart of its server, a volume that is down is missing too. That is no news.
             (Finding::VolumeMissing { volume, .. }, _) => {
