@@ -203,13 +203,15 @@ def test_disks_that_fill_up(tmp_path):
             assert_healthy(store)
             fill(disk, 95 * MIB)
             assert_only_warns(store, "full_soon")
-            follow(store, "full_soon", by_hand=(disk / "filler").unlink, says="add disks or delete objects")
+            follow(store, "full_soon", by_hand=(disk / "filler").unlink, says="add disks or delete objects",
+                   choose=None)
 
             (disk / "files").mkdir()
             for number in range(os.statvfs(disk).f_ffree - 1500):
                 (disk / "files" / str(number)).touch()
             wait_until("the inodes are named", lambda: "inodes" in status(store).stdout, pause=0.3)
-            follow(store, "full_soon", by_hand=lambda: shutil.rmtree(disk / "files"), says="delete objects")
+            follow(store, "full_soon", by_hand=lambda: shutil.rmtree(disk / "files"), says="delete objects",
+                   choose=None)
 
             fill(meta, 305 * MIB)
             assert_only_warns(store, "node_disk_filling")

@@ -515,7 +515,7 @@ impl Finding {
             Self::VolumesFilling { volumes, inodes } => {
                 let resource = if *inodes { "inodes (`df -i`)" } else { "space" };
                 Wording::new("space", format!("less than 10% of the {resource} is left on {}", volume_list(volumes)))
-                    .urgent_step(MAKE_SPACE)
+                    .urgent_step(text!(Say "{MAKE_SPACE}; ", Run "rebalance --wait 1d", Say " moves chunks to new disks"))
             }
             Self::NodeDiskFilling { node, room } => {
                 let text = format!("metadata node {node} accepts only deletes after another {}", format_bytes(*room));
