@@ -146,6 +146,16 @@ def test_a_store_that_was_off_for_a_week_is_healthy_and_a_key_near_its_end_is_no
         follow(store, "key_expiring", choose="key set", values={"TIME": "90d"})
 
 
+@pytest.mark.needs("faketime")
+def test_a_backup_that_is_overdue():
+    with Store() as store:
+        store.cairn("worker", "run", "backup", "--wait", "2m")
+        store.cairn("worker", "set", "backup", "--period", "2s", "--pause", "1d")
+        restart(store, DAY / 4)
+        assert_only_warns(store, "worker_overdue")
+        follow(store, ["worker_paused", "worker_overdue"])
+
+
 def test_quotas_of_bytes_and_objects(tmp_path):
     with Store() as store:
         put(store, "bytes", "one", 95_000)

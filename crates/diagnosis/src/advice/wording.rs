@@ -545,6 +545,10 @@ impl Finding {
                 let text = format!("no gateway runs the lifecycle rules, notifications or replication of buckets: {jobs} overdue");
                 Wording::new("jobs", text).step("start a gateway that serves S3, or see its log")
             }
+            Self::WorkerOverdue { worker, seconds } => {
+                Wording::new("worker", format!("the {worker} worker has completed no pass for {}", format_duration(*seconds)))
+                    .step(text!(Say "run ", Run "worker run {worker}"))
+            }
             Self::DrainStuck { volumes } => {
                 let ids = volume_arguments(volumes);
                 Wording::new("drain", format!("no other volume takes the remaining chunks of {}", volume_list(volumes)))

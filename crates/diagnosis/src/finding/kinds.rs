@@ -242,6 +242,8 @@ findings! {
     LifecycleFailing = "lifecycle_failing", Warning, Warnings, Step { account: AccountName, bucket: ContainerName, failed: u64 }
     /// No gateway takes the due jobs of buckets.
     JobsNotTaken = "jobs_not_taken", Warning, Warnings, Step { jobs: u64 }
+    /// A periodic worker, such as the backup, has completed no pass for `seconds`, which is over two periods.
+    WorkerOverdue = "worker_overdue", Warning, Warnings, Step { worker: Worker, seconds: u64 }
     /// The chunks of draining volumes cannot move.
     DrainStuck = "drain_stuck", Warning, Warnings, Step { volumes: Vec<VolumeId> }
     /// Repairs fail again and again.

@@ -36,6 +36,7 @@ pub(super) fn findings(survey: &Survey, records: &Records) -> Vec<Finding> {
     findings.extend(records.mirrors.iter().filter_map(|it| sites::mirror_trouble(survey, it)));
     findings.extend(records.sources.iter().filter_map(|it| sites::not_compared(survey, it)));
     findings.extend(waits::jobs_not_taken(survey, records));
+    findings.extend(waits::overdue_workers(survey));
     findings.extend(waits::stuck_drain(survey));
     findings.extend(waits::failing_repair(survey));
     findings.extend(waits::unfinished_upgrade(survey));

@@ -40,6 +40,25 @@ pub(super) fn jobs_not_taken(survey: &Survey, records: &Records) -> Option<Findi
     (jobs > 0).then_some(Finding::JobsNotTaken { jobs })
 }
 
+/// A pass that is under way has [`Finding::WorkerLate`] instead. A recovery makes no backups.
+pub(super) fn overdue_workers(survey: &Survey) -> impl Iterator<Item = Finding> {
+    let workers = [Worker::Backup, Worker::Census, Worker::Comparison, Worker::Scrub];
+    workers.into_iter().filter_map(|worker| {
+        let health = survey.worker(worker);
+        let period = survey.settings.period_micros(worker);
+        let age = match health.proof {
+            Some(began) => survey.time.saturating_sub(began),
+            None if worker == Worker::Backup => uptime(survey),
+            None => return None,
+        };
+        let is_old = age > period.saturating_mul(2).max(HOUR);
+        let has_had_time = uptime(survey) > period.min(HOUR);
+        let is_recovering = survey.nodes.iter().any(|node| node.recovering);
+        let is_overdue = is_old && has_had_time && health.permille.is_none() && !is_recovering;
+        is_overdue.then_some(Finding::WorkerOverdue { worker, seconds: age / SECOND })
+    })
+}
+
 /// A drain whose last passes have moved nothing, and have left chunks behind.
 pub(super) fn stuck_drain(survey: &Survey) -> Option<Finding> {
     let last = survey.worker(Worker::Moves).last?;
