@@ -183,7 +183,7 @@ def test_early_warnings_hold_up_no_restart(tmp_path):
     with SetCluster(binary(), tmp_path, 1) as cluster:
         def has_warnings():
             steps = json.loads(cluster.root.run("status", "--json").stdout)["steps"]
-            return {"near_quota", "audit_log_failing"} <= {step["kind"] for step in steps}
+            return {"near_quota", "gateway_audit_failing"} <= {step["kind"] for step in steps}
 
         cluster.root.cli("object", "put", "--create-bucket", "full", "one", "-", "--timeout", "50s", data=b"x" * 1000)
         cluster.root.cli("bucket", "set", "full", "--quota", "1000", "--timeout", "50s")
@@ -212,15 +212,15 @@ def test_disks_that_fill_up(tmp_path):
         with store:
             assert_healthy(store)
             fill(disk, 95 * MIB)
-            assert_only_warns(store, "full_soon")
-            follow(store, "full_soon", by_hand=(disk / "filler").unlink, says="add disks or delete objects",
+            assert_only_warns(store, "volumes_filling")
+            follow(store, "volumes_filling", by_hand=(disk / "filler").unlink, says="add disks or delete objects",
                    choose=None)
 
             (disk / "files").mkdir()
             for number in range(os.statvfs(disk).f_ffree - 1500):
                 (disk / "files" / str(number)).touch()
             wait_until("the inodes are named", lambda: "inodes" in status(store).stdout, pause=0.3)
-            follow(store, "full_soon", by_hand=lambda: shutil.rmtree(disk / "files"), says="delete objects",
+            follow(store, "volumes_filling", by_hand=lambda: shutil.rmtree(disk / "files"), says="delete objects",
                    choose=None)
 
             fill(meta, 305 * MIB)

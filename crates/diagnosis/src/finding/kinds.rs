@@ -223,13 +223,13 @@ findings! {
     /// A gateway cannot read the keys of an OIDC provider.
     OidcFailing = "oidc_failing", Warning, Warnings, Step { gateway: String, reason: String }
     /// A separate gateway cannot write or upload its audit log.
-    GatewayAuditLogFailing = "audit_log_failing", Warning, Warnings, Step { gateway: String, reason: String }
+    GatewayAuditLogFailing = "gateway_audit_failing", Warning, Warnings, Step { gateway: String, reason: String }
     /// An access key that is in use expires in `seconds`, or has expired if that is 0.
     KeyExpiring = "key_expiring", Warning, Warnings, Step { key: String, user: String, seconds: u64 }
     /// At the recent rate, the volumes are full in `seconds`.
     FullSoon = "full_soon", Warning, Warnings, Step { seconds: u64 }
     /// Volumes have less than a tenth of their bytes or `inodes` left.
-    VolumesFilling = "full_soon", Warning, Warnings, Step { volumes: Vec<VolumeId>, inodes: bool }
+    VolumesFilling = "volumes_filling", Warning, Warnings, Step { volumes: Vec<VolumeId>, inodes: bool }
     /// A metadata node has only `room` bytes above its reserve.
     NodeDiskFilling = "node_disk_filling", Warning, Warnings, Step { node: NodeId, room: u64 }
     /// An account, or one of its buckets, has used 90% of a quota of bytes or of objects.
