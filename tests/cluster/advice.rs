@@ -1,8 +1,7 @@
 //! The next step of a finding leads to a healthy store. Most findings are followed where their fault is tested.
 
 use crate::harness::{
-    CHUNKED_BYTES, CliOutput, DaemonId, Scene, Store, TestCluster, chunk_files, read_volume_id,
-    seeded_bytes,
+    CHUNKED_BYTES, CliOutput, Scene, Store, TestCluster, chunk_files, read_volume_id, seeded_bytes,
 };
 
 const CONFIG: &str = r#"
@@ -73,19 +72,4 @@ fn a_paused_host_is_resumed() {
     put(&scene, &cluster.store);
     cluster.store.cli(&["host", "pause", "host0", "1h"]).ok();
     cluster.store.follow("host_paused").run("host resume").until_healthy();
-}
-
-#[test]
-fn a_drained_volume_is_removed() {
-    let scene = Scene::new();
-    let mut cluster = start(&scene, &[1, 1, 1]);
-    put(&scene, &cluster.store);
-    let id = read_volume_id(&cluster.volumes(2)[0]).to_string();
-    cluster.store.cli(&["volume", "drain", &id, "--wait", "60s"]).ok();
-    cluster
-        .store
-        .follow("volume_empty")
-        .run("volume remove")
-        .by_hand("`volumes`", || cluster.stop(DaemonId::Chunk(2)))
-        .until_healthy();
 }

@@ -178,9 +178,7 @@ fn full_cluster_is_reported_and_accepts_writes_soon_after_deletes() {
 
     let delete: Vec<_> = ["object", "delete", "stones"].into_iter().map(str::to_owned).collect();
     let delete = || drop(store.cli(&[delete, stored].concat()).ok());
-    let of_volume = store.follow("volume_full");
     store.follow("store_full").by_hand("delete objects", delete).until_healthy();
-    of_volume.by_hand("delete objects", || ()).until_healthy();
     eventually("uploads succeed again", TIMEOUT, || (put("again").code == Some(0)).then_some(()));
     assert!(is_intact("again"));
     assert_eq!(server.stop().code(), Some(0));

@@ -95,6 +95,33 @@ fn reload_accepts_new_and_swapped_disks_and_rejects_foreign_ones() {
 }
 
 #[test]
+fn a_drained_volume_is_removed_and_a_lost_one_replaced_as_advised() {
+    let scene = Scene::new();
+    let volumes = paths(&scene, "a b c d");
+    let server = ReloadableServer::start(&scene, "server", &volumes);
+    let store = &server.store;
+    let [lost, drained] = [2, 3].map(|index| read_volume_id(&volumes[index]));
+    put(&scene, store, "THREECOPIES", 0..3);
+    run(store, &format!("volume drain {drained} --wait 60s")).ok();
+    let unlist = || server.reload(&volumes[..3]);
+    let step = store.follow("volume_empty").run("volume remove");
+    step.by_hand("delete its path from `volumes` and reload", unlist).until_healthy();
+
+    std::fs::remove_dir_all(&volumes[2]).unwrap();
+    wait_for_state(store, lost, "down, in");
+    run(store, &format!("volume rebuild {lost} --no-wait")).ok();
+    let marker = volumes[2].join("wiped");
+    let replace = || {
+        std::fs::create_dir_all(&volumes[2]).unwrap();
+        std::fs::write(&marker, "").unwrap();
+        server.reload(&volumes[..3]);
+    };
+    let touch = format!("touch {}", marker.display());
+    store.follow("disk_needed").by_hand(&touch, replace).until_healthy();
+    check_objects(&scene, store, 0..3);
+}
+
+#[test]
 fn only_a_mounted_disk_replaces_a_volume_that_is_marked_out() {
     needs!("mounts");
     let scene = Scene::new();
@@ -129,13 +156,10 @@ fn only_a_mounted_disk_replaces_a_volume_that_is_marked_out() {
         "the empty mount point became a volume"
     );
 
-    let mut disk = None;
-    let mount_new_disk = || {
-        std::fs::remove_dir(&volumes[2]).unwrap();
-        assert_eq!(disk.insert(TestMount::new(&scene, "c", 256)).path(), volumes[2]);
-        server.reload(&volumes);
-    };
-    store.follow("disk_needed").by_hand("mount", mount_new_disk).until_healthy();
+    std::fs::remove_dir(&volumes[2]).unwrap();
+    let disk = TestMount::new(&scene, "c", 256);
+    assert_eq!(disk.path(), volumes[2]);
+    server.reload(&volumes);
     server.wait_until_up(3);
     wait_until_settled(&scene, store, &volumes);
     check_objects(&scene, store, 0..20);

@@ -61,6 +61,16 @@ fn space_is_made_for_repairs() {
 }
 
 #[test]
+fn space_is_made_on_a_full_volume() {
+    Setup { metas: 1, volumes: &[1, 1], configure: keep_one_copy }.play(|cluster| async move {
+        let disk = machine(&cluster, "chunk-0").device();
+        disk.set_faults(DiskFaults { free: Some(0), ..DiskFaults::default() });
+        let make_space = async || disk.set_faults(DiskFaults::default());
+        follow(&cluster, "volume_full", "add disks or delete objects", make_space).await;
+    });
+}
+
+#[test]
 fn a_slow_metadata_disk_is_replaced() {
     Setup { metas: 3, volumes: &[1], configure: keep_one_copy }.play(|cluster| async move {
         let disk = machine(&cluster, "meta-2").device();
