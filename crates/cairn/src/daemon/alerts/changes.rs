@@ -64,9 +64,13 @@ impl History {
         let has_ended = |record: &Record| {
             record.steady >= if now.is_complete { record.hold() } else { MAX_HOLD }
         };
+        // An alert in a gap of a fault that flaps would report a false recovery.
+        let is_in_gap =
+            |record: &Record| record.was_reported && !record.is_present && !has_ended(record);
         let record = |name| self.0.get(name);
         now.alarming.difference(reported).filter_map(record).any(has_begun)
-            || reported.difference(&now.all).filter_map(record).any(has_ended)
+            || (reported.difference(&now.all).filter_map(record).any(has_ended)
+                && !self.0.values().any(is_in_gap))
     }
 }
 

@@ -27,6 +27,8 @@ pub fn conditions(report: &Report) -> Conditions {
                 Some(format!("{} {}", Kind::VolumeDown.name(), volume.id))
             }
             (_, Some(volume)) => Some(format!("{kind} {volume}")),
+            // However many buckets a tenant has, it causes one alert.
+            _ if let Some(account) = finding.account() => Some(format!("{kind} {account}")),
             // Other findings are counted.
             _ => (1..).map(|n| format!("{kind} #{n}")).find(|name| !alarming.contains(name)),
         };

@@ -183,6 +183,20 @@ fn a_fault_with_short_gaps_is_sent_once() {
 }
 
 #[test]
+fn the_end_of_another_fault_does_not_hide_one_that_flaps() {
+    for offset in 0..15 {
+        let mut cluster = Cluster::new(1);
+        cluster.run(&["disk", "other"], HOLD);
+        cluster.run(&["disk"], SECOND * offset);
+        for _ in 0..10 {
+            cluster.run(&[], HOLD / 4);
+            cluster.run(&["disk"], HOLD / 2);
+        }
+        assert_eq!(cluster.received(), [set(&["disk", "other"]), set(&["disk"])], "{offset} s");
+    }
+}
+
+#[test]
 fn an_incomplete_report_delays_a_recovery() {
     let mut cluster = Cluster::new(1);
     cluster.run(&["disk"], HOLD);
