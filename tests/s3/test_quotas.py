@@ -87,6 +87,9 @@ def test_strangers_get_no_figures(store: Store, main: User, other: User, anonymo
                  store.fetch("PUT", url, bytes(78)), swift(other, "PUT", f"{bucket}/o", bytes(78))]
     assert [response.status for response in responses] == [403, 403, 403, 413]
     assert [it for it in responses if b"quota" not in it.body or b"limit" in it.body] == []
+    assert swift(main, "POST", bucket, x_container_read=other.name).status == 204
+    head = swift(other, "HEAD", bucket)
+    assert (head.status, head.headers[HEADER]) == (204, None)
 
 
 def test_an_owner_by_acl_lifts_only_a_quota_that_was_set_by_the_header(store: Store, other: User) -> None:

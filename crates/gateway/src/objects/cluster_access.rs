@@ -104,6 +104,11 @@ impl ClusterAccess {
         self.privileges.is_owner
     }
 
+    /// Whether the caller may learn the quotas of the account and its buckets.
+    pub fn sees_quotas(&self) -> bool {
+        self.privileges.sees_quotas
+    }
+
     pub fn client(&self) -> &Client {
         &self.reader.client
     }

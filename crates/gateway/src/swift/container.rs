@@ -98,7 +98,10 @@ async fn write_headers(
     headers::set(headers, "accept-ranges", "bytes");
     let classes = call.gateway.storage_classes().await?;
     headers::set(headers, "x-storage-policy", classes.standard(container.policy.as_ref()).as_str());
-    let mut visible = quota::shown_properties(container);
+    let mut visible = match access.sees_quotas() {
+        true => quota::shown_properties(container),
+        false => container.properties.clone(),
+    };
     visible.retain(|key, _| action_to_read(key).is_none_or(|action| !denied.contains(&action)));
     metadata::write_headers(headers, &visible, ResourceKind::Container);
     if call.sees_secrets(access).await? {
