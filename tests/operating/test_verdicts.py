@@ -31,7 +31,7 @@ def test_a_check_finds_a_corrupt_chunk_and_notes_name_a_volume_that_is_down(tmp_
         reader = store.user("default:reader", "reader")
         unread = run(store, *locate, CAIRN_ADDRESS=store.ready["address"], CAIRN_ACCESS_KEY=reader.access_key or "",
                      CAIRN_SECRET_KEY=reader.secret_key or "")
-        assert unread.stdout.count("present") == 6 and "data was not read" in unread.stderr, unread
+        assert unread.stdout.count("present") == 6 and "data may not have been read" in unread.stderr, unread
 
         checked = run(store, *locate, "--json")
         states = sorted((it["state"], it["data_read"]) for it in json.loads(checked.stdout)["chunks"])

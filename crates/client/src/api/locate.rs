@@ -231,10 +231,18 @@ impl LocateObject {
     /// Has the servers verify the chunks that are present.
     async fn verify_chunks(&self, located: &mut Located) -> Result<(), Error> {
         let repair = RepairObject::new(self.handle.clone(), self.object.clone());
-        let verified = match repair.verify_all(Some(located.object.entry.version)).await {
+        let checked = match repair.verify_all(Some(located.object.entry.version)).await {
             Err(Error::Denied(_)) => return Ok(()),
-            response => response?.verified,
+            response => response?,
         };
+        let (verified, faulty) = (checked.verified, checked.lost + checked.unknown);
+        // A leader of release 0.5 sends only the counts.
+        if verified.is_empty() && faulty > 0 {
+            let message = format!(
+                "{faulty} of the object's chunks are missing, damaged or unreachable: repair the object"
+            );
+            return Err(Error::unavailable(message));
+        }
         let mut results = BTreeMap::new();
         for chunk in &verified {
             results.insert((&chunk.blob[..], chunk.metachunk, chunk.position), &chunk.state);

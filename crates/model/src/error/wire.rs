@@ -51,6 +51,12 @@ fn cause_in_0_5(error: &Error) -> Option<ErrorCause> {
         }
         (Unauthenticated, Subject::User) if ends("lift the suspension") => ErrorCause::Suspended,
         (Unavailable, _) if begins("the request needs feature level") => ErrorCause::NeedsLevel,
+        (Unavailable, Subject::Volume) if ends("for uploads: see `cairn cluster status`") => {
+            ErrorCause::VolumesStayDown
+        }
+        (Unavailable, _) if ends("stopped responding: see `cairn member list`") => {
+            ErrorCause::SetStaysDown
+        }
         (Unavailable, _) if begins("this chunk server has too many") => {
             ErrorCause::TooManyTransfers
         }

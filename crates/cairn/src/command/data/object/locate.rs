@@ -98,8 +98,10 @@ pub async fn run(context: &ObjectContext, args: &LocateArgs) -> anyhow::Result<(
     let (whole, faulty): (Vec<_>, Vec<_>) =
         view.chunks.iter().partition(|chunk| chunk.state == Some("whole"));
     if whole.iter().any(|chunk| chunk.data_read == Some(false)) {
-        output
-            .note("note: the chunks' data was not read: that takes the right to repair the object");
+        output.note(
+            "note: the chunks' data may not have been read: that takes the right to repair the object, and \
+             metadata nodes of this release",
+        );
     }
     anyhow::ensure!(
         faulty.is_empty(),
