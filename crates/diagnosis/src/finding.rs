@@ -1,11 +1,11 @@
 //! A finding is any condition of a cluster that an operator should know of. `kinds` has the table of all.
 
+pub(crate) mod details;
 mod kinds;
-pub(crate) mod text;
 
 pub use kinds::{Finding, FullPart, Kind};
 
-use model::VolumeId;
+use model::{AccountName, VolumeId};
 use serde::{Serialize, Serializer};
 
 /// How much a finding matters.
@@ -158,6 +158,24 @@ impl Finding {
     /// Whether it is about a broken link.
     pub fn is_broken_link(&self) -> bool {
         self.kind() == Kind::LinkBroken
+    }
+
+    /// The account whose users can cause it, any number of times.
+    pub fn account(&self) -> Option<&AccountName> {
+        match self {
+            Self::KeyExpiring { account, .. } => account.as_ref(),
+            Self::NearQuota { account, .. }
+            | Self::LifecycleFailing { account, .. }
+            | Self::EventsFailing { account, .. }
+            | Self::EventsBehind { account, .. }
+            | Self::EventsBlocking { account }
+            | Self::EventsDropped { account, .. }
+            | Self::ReplicationPaused { account, .. }
+            | Self::ReplicationFailed { account, .. }
+            | Self::ReplicationBehind { account, .. }
+            | Self::ReplicationNotCompared { account, .. } => Some(account),
+            _ => None,
+        }
     }
 
     /// The volume that its next step concerns.

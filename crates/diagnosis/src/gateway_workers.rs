@@ -1,22 +1,7 @@
 //! The workers that run in gateways. Each gateway reports their state to a metadata node.
 
-use crate::{Finding, Survey, WorkerHealth};
+use crate::{Finding, GatewayWorker, Survey, WorkerHealth};
 use model::Worker;
-
-/// The state of a worker in one gateway.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct GatewayWorker {
-    /// The worker.
-    pub worker: Worker,
-    /// The gateway's host and first port.
-    pub gateway: String,
-    /// Whether a job is running.
-    pub busy: bool,
-    /// Recent throughput, in units of work per second.
-    pub per_second: u64,
-    /// A recent panic.
-    pub trouble: Option<String>,
-}
 
 impl GatewayWorker {
     /// The warning of `cairn cluster health`, if there is cause for one.

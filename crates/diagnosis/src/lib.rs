@@ -58,39 +58,40 @@ mod tests;
 
 pub use advice::{
     Advice, BriefReport, Context, Headline, Impact, Note, PolicyRow, RecoveryProgress,
-    RecoveryReport, RecoveryStep, SafetyLevel, SpeedReport, Step, Topic, UnregisteredServer,
-    Wording, advice, note_heading, pass_counts, problem_lines, problem_text, volume_state,
+    RecoveryReport, SafetyLevel, SpeedReport, Step, Topic, Wording, advice, note_heading,
+    pass_counts, problem_lines, problem_text, volume_state,
 };
 pub use explain::{Explanation, UsableChunks};
 pub use finding::{
     Finding, FullPart, Kind, List, Severity,
-    text::{Part, Text},
+    details::{RecoveryStep, UnregisteredServer},
 };
-pub use gateway_workers::GatewayWorker;
 pub use goal::{GoalPlan, GoalRefusal, GoalRemedy, GoalRequest, GoalStatus};
 pub use health::{DomainHealth, Health, PolicyHealth, Room, Verdict};
-pub use links::{FaultyLink, LinkFault, link_warnings};
+pub use links::link_warnings;
 pub use node_hosts::{is_loopback, nodes_left, possible_hosts};
 pub use plan::{DrainPlan, Obstacle, RebalancePlan, RebuildPlan};
 pub use rebuild::RebuildProgress;
 pub use replication::{ReplicationReport, replication_warnings};
-pub use report::{Facts, Records, Report, State};
+pub use report::{Facts, MAX_FINDINGS_PER_ACCOUNT, Records, Report, State};
 pub use rules::daemons::{daemon_findings, unresponsive_disks};
+pub use rules::events::MAX_ACCOUNT_EVENTS;
 pub use rules::stall::{STALL_SECONDS, StallDetector, listing_stall_trouble, stall_trouble};
 pub use rules::unserved::{unopened_volumes, unused_path_text};
 pub use rules::writable::{
-    MAX_NAMED_BUCKETS, PolicyUse, reached_quota, unwritable_after_lock, unwritable_policy,
+    MAX_NAMED_BUCKETS, reached_quota, unwritable_after_lock, unwritable_policy,
 };
 pub use rules::{StatusResponse, problems, unwritable_reason, write_problems};
-pub use rules::{copies::CopyStatus, events::MAX_ACCOUNT_EVENTS, secret::ShareStatus};
 pub use space::{SpaceSample, forecast, forecast_text, space_notes};
 pub use speed::{SpeedCause, clients::across_accounts};
 pub use status::{
-    DiskStatus, Leaders, NodeFacts, NodeStatus, RepairStatus, ReplicaStatus, SearchStatus,
-    VaultStatus, WaitingStatus, leaders,
+    CopyStatus, DiskStatus, FaultyLink, GatewayWorker, Leaders, LinkFault, NodeFacts, NodeStatus,
+    PolicyUse, RepairStatus, ReplicaStatus, SearchStatus, ShareStatus, VaultStatus, WaitingStatus,
+    leaders,
 };
 pub use stop::{Objection, StopVerdict};
 pub use survey::{Survey, domain, successor, volumes_in};
 pub use tally::CensusBuilder;
+pub use words::text::{Part, Text};
 pub use words::volume_name::{Vacancy, VolumeLabel, VolumeName};
 pub use workers::WorkerHealth;

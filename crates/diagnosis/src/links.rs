@@ -1,30 +1,8 @@
 //! Faulty links and slow hosts, from the reports of their daemons.
 
-use crate::{Finding, stop::strip_port};
+use crate::{FaultyLink, Finding, LinkFault, node_hosts::strip_port};
 use model::{ClusterMap, Liveness, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// A faulty link, as the daemon at one end sees it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct FaultyLink {
-    /// The daemon's address, or the name of a gateway.
-    pub from: String,
-    /// The server's address.
-    pub to: String,
-    /// What is wrong.
-    pub fault: LinkFault,
-}
-
-/// What is wrong with a link.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LinkFault {
-    /// Nothing arrives.
-    Broken,
-    /// Only small messages arrive.
-    LosesLargePackets,
-    /// A probe takes this many milliseconds, many times as long as on the daemon's other links.
-    Slow(u32),
-}
 
 /// Describes each fault once. `responding` are the metadata nodes that have returned their status. Links to servers
 /// that are down are left out.

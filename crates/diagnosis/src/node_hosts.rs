@@ -1,6 +1,5 @@
 //! The hosts that metadata nodes run on. Only volumes have a location, so a node's host follows from its address.
 
-use crate::stop::strip_port;
 use model::ClusterMap;
 use std::{collections::BTreeSet, net::SocketAddr};
 
@@ -45,4 +44,9 @@ pub fn is_loopback(address: &str) -> bool {
     machine == "localhost"
         || (is_numeric && machine.starts_with("127."))
         || address.parse::<SocketAddr>().is_ok_and(|socket| socket.ip().is_loopback())
+}
+
+/// An address without its port.
+pub(crate) fn strip_port(address: &str) -> &str {
+    address.rsplit_once(':').map_or(address, |(machine, _)| machine)
 }

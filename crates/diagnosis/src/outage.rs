@@ -5,10 +5,10 @@ mod cluster;
 mod servers;
 mod set;
 
+pub use crate::finding::details::{RestoreAdvice, SetOutage};
 pub use crate::status::released::{EMPTY_NODE, NO_MAJORITY, NOT_ADMITTED};
 pub use cluster::{Readiness, ReportedPaths, of_cluster, of_new_cluster};
 pub use servers::ServerPaths;
-pub use set::SetOutage;
 
 use model::text::shell_word;
 use std::path::Path;
@@ -19,17 +19,6 @@ pub const BELOW_FLOOR_ADVICE: &str = "stop all metadata nodes, and then start th
 
 /// The most names in a list. The others are counted.
 const MAX_NAMES: usize = 6;
-
-/// The steps for metadata that has lost its majority. Each field is empty where it is not known.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct RestoreAdvice {
-    /// The nodes that do not run with their data.
-    pub missing: Vec<String>,
-    /// The nodes that do.
-    pub survivors: Vec<String>,
-    /// The command, with the values of the machine that prints it.
-    pub command: Option<String>,
-}
 
 impl RestoreAdvice {
     /// Both steps, beginning in lower case and without the last full stop.

@@ -3,6 +3,7 @@
 mod early;
 mod facts;
 
+pub use early::MAX_FINDINGS_PER_ACCOUNT;
 pub use facts::{Facts, Records};
 
 use crate::{

@@ -78,11 +78,6 @@ pub fn forecast(
     Some(forecast)
 }
 
-/// The bytes that a chunk server leaves free by default. Heartbeats do not report a configured reserve.
-pub(crate) fn default_reserve(volume: &Volume) -> u64 {
-    (volume.capacity / 100).clamp(64 << 20, 4 << 30)
-}
-
 /// The space that uploads can fill. Each chunk of a metachunk needs another volume, so one large disk does not help a
 /// wide code.
 fn writable_bytes(map: &ClusterMap, repair_reserve_percent: u8) -> Option<u64> {
@@ -92,7 +87,7 @@ fn writable_bytes(map: &ClusterMap, repair_reserve_percent: u8) -> Option<u64> {
     let reserves_for_repairs = in_use.count() > width;
     let mut rooms = Vec::new();
     for volume in pool.iter().filter(|volume| is_counted(volume)) {
-        let mut reserve = default_reserve(volume);
+        let mut reserve = volume.vitals.reserve;
         if reserves_for_repairs && !volume.is_remote() {
             reserve = reserve.max(volume.capacity / 100 * u64::from(repair_reserve_percent));
         }

@@ -1,8 +1,10 @@
 //! The status that a metadata node reports.
 
+mod parts;
 pub(crate) mod released;
 
-use crate::{CopyStatus, FaultyLink, GatewayWorker, PolicyUse, ShareStatus};
+pub use parts::{CopyStatus, FaultyLink, GatewayWorker, LinkFault, PolicyUse, ShareStatus};
+
 use model::{NodeId, PartitionId, PolicyName, VolumeId};
 use serde::Serialize;
 use std::collections::BTreeMap;

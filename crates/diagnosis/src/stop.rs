@@ -3,7 +3,7 @@
 use crate::{
     Finding, Health, NodeStatus, Survey, leaders,
     links::host_name,
-    node_hosts::hosts_depended_on,
+    node_hosts::{hosts_depended_on, strip_port},
     quorums::{Quorums, changing_partitions},
     rules::nodes,
     survey::{is_in, volumes_in},
@@ -379,9 +379,4 @@ impl Survey {
         let partitions = self.map.partitions.iter().map(|partition| partition.id);
         partitions.chain([PartitionId::DIRECTORY]).filter(lacks_majority).count()
     }
-}
-
-/// An address without its port.
-pub(crate) fn strip_port(address: &str) -> &str {
-    address.rsplit_once(':').map_or(address, |(machine, _)| machine)
 }

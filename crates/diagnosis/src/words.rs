@@ -1,6 +1,7 @@
 //! Human-readable sizes, counts and durations, and the names of volumes and their disks.
 
 pub(crate) mod disks;
+pub(crate) mod text;
 pub(crate) mod volume_name;
 
 use model::{Method, Period, Policy, PolicyName};

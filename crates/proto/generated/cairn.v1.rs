@@ -757,6 +757,9 @@ pub struct Vitals {
     /// Whether less than a tenth of its inodes is free.
     #[prost(bool, tag = "21")]
     pub few_inodes: bool,
+    /// The bytes that its server leaves free. 0 from release 0.5.
+    #[prost(uint64, tag = "22")]
+    pub reserve: u64,
 }
 /// Nested message and enum types in `Vitals`.
 pub mod vitals {
@@ -882,8 +885,10 @@ pub struct ClusterMap {
     pub small_bytes: u32,
     /// The classes of the policies that have one.
     #[prost(map = "string, string", tag = "11")]
-    pub classes:
-        ::std::collections::HashMap<::prost::alloc::string::String, ::prost::alloc::string::String>,
+    pub classes: ::std::collections::HashMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
     #[prost(message, optional, tag = "12")]
     pub goals: ::core::option::Option<Goals>,
     /// The feature level of the directory partition.
@@ -938,7 +943,10 @@ pub struct Goals {
     #[prost(message, repeated, tag = "1")]
     pub goals: ::prost::alloc::vec::Vec<Goal>,
     #[prost(btree_map = "string, uint64", tag = "2")]
-    pub former_defaults: ::prost::alloc::collections::BTreeMap<::prost::alloc::string::String, u64>,
+    pub former_defaults: ::prost::alloc::collections::BTreeMap<
+        ::prost::alloc::string::String,
+        u64,
+    >,
     #[prost(uint64, tag = "3")]
     pub restored_epoch: u64,
     /// The least parity that new data may have.
@@ -996,7 +1004,17 @@ pub mod link_report {
         #[prost(uint32, tag = "3")]
         pub millis: u32,
     }
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
     #[repr(i32)]
     pub enum Fault {
         /// The link works, but slowly.
@@ -2987,17 +3005,23 @@ pub mod metadata_client {
     }
     impl<T: Transport> MetadataClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         pub fn create_account(
             &mut self,
@@ -3013,7 +3037,11 @@ pub mod metadata_client {
             &mut self,
             request: impl tonic::IntoRequest<super::AccountRequest>,
         ) -> UnaryCall<'_, super::Account> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/ShowAccount", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/ShowAccount",
+                request.into_request(),
+            )
         }
         pub fn update_account(
             &mut self,
@@ -3158,7 +3186,11 @@ pub mod metadata_client {
             &mut self,
             request: impl tonic::IntoRequest<super::ListObjectsRequest>,
         ) -> UnaryCall<'_, super::ListObjectsResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/ListObjects", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/ListObjects",
+                request.into_request(),
+            )
         }
         /// Removes each object's versions beyond the newest N. Incremental.
         pub fn purge_container(
@@ -3199,14 +3231,22 @@ pub mod metadata_client {
             &mut self,
             request: impl tonic::IntoRequest<super::SetFrozenRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/SetFrozen", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/SetFrozen",
+                request.into_request(),
+            )
         }
         /// Chooses the volumes for the next metachunks of an upload. Reserves nothing.
         pub fn prepare(
             &mut self,
             request: impl tonic::IntoRequest<super::PrepareRequest>,
         ) -> UnaryCall<'_, super::PrepareResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/Prepare", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/Prepare",
+                request.into_request(),
+            )
         }
         /// Stores a page of a chunk map that is too long for one commit. Pages must arrive in order, and
         /// are dropped unless a commit uses them within three days.
@@ -3214,28 +3254,44 @@ pub mod metadata_client {
             &mut self,
             request: impl tonic::IntoRequest<super::StagePageRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/StagePage", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/StagePage",
+                request.into_request(),
+            )
         }
         /// Commits prepared chunks as a new version, or appends them. Prefer StoreObject, except to append.
         pub fn commit(
             &mut self,
             request: impl tonic::IntoRequest<super::CommitRequest>,
         ) -> UnaryCall<'_, super::CommitResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/Commit", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/Commit",
+                request.into_request(),
+            )
         }
         /// Like Commit, with full metadata, conditions, protocol rules and a lock. It cannot append.
         pub fn store_object(
             &mut self,
             request: impl tonic::IntoRequest<super::StoreObjectRequest>,
         ) -> UnaryCall<'_, super::CommitResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/StoreObject", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/StoreObject",
+                request.into_request(),
+            )
         }
         /// Like StoreObject, with a small object's data inline, so without Prepare and chunks.
         pub fn store_small(
             &mut self,
             request: impl tonic::IntoRequest<super::StoreSmallRequest>,
         ) -> UnaryCall<'_, super::SmallResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/StoreSmall", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/StoreSmall",
+                request.into_request(),
+            )
         }
         /// Looks up the recorded response to an earlier attempt of a rename, whose retry finds no source.
         /// Needs feature level 15.
@@ -3243,7 +3299,11 @@ pub mod metadata_client {
             &mut self,
             request: impl tonic::IntoRequest<super::FindCommitRequest>,
         ) -> UnaryCall<'_, super::FindCommitResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/FindCommit", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/FindCommit",
+                request.into_request(),
+            )
         }
         /// Permanently prevents a blob from being committed. Returns ALREADY_EXISTS (kind conflict) if it
         /// was committed.
@@ -3251,21 +3311,33 @@ pub mod metadata_client {
             &mut self,
             request: impl tonic::IntoRequest<super::AbortRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/Abort", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/Abort",
+                request.into_request(),
+            )
         }
         /// Returns a version without its chunk map, even if its data was discarded.
         pub fn show_object(
             &mut self,
             request: impl tonic::IntoRequest<super::LocateRequest>,
         ) -> UnaryCall<'_, super::Object> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/ShowObject", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/ShowObject",
+                request.into_request(),
+            )
         }
         /// Like ShowObject, with the chunk map and the capabilities to read the chunks.
         pub fn locate(
             &mut self,
             request: impl tonic::IntoRequest<super::LocateRequest>,
         ) -> UnaryCall<'_, super::LocateResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/Locate", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/Locate",
+                request.into_request(),
+            )
         }
         /// The same as ShowObject. Only clients of release 0.5 send it.
         pub fn show_revision(
@@ -3316,7 +3388,11 @@ pub mod metadata_client {
             &mut self,
             request: impl tonic::IntoRequest<super::DrainObjectRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/DrainObject", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/DrainObject",
+                request.into_request(),
+            )
         }
         /// Deletes an object or a version by its number. RemoveObject adds conditions, version ids and locks.
         pub fn delete_object(
@@ -3379,7 +3455,11 @@ pub mod metadata_client {
             &mut self,
             request: impl tonic::IntoRequest<super::MakeCurrentRequest>,
         ) -> UnaryCall<'_, super::CommitResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/MakeCurrent", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/MakeCurrent",
+                request.into_request(),
+            )
         }
         /// Changes the metadata and the expiry of a version.
         pub fn describe_object(
@@ -3397,7 +3477,11 @@ pub mod metadata_client {
             &mut self,
             request: impl tonic::IntoRequest<super::LockObjectRequest>,
         ) -> UnaryCall<'_, super::CommitResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/LockObject", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/LockObject",
+                request.into_request(),
+            )
         }
         /// Queues versions of a container for re-encoding under another policy. Each succeeds or fails
         /// independently.
@@ -3459,7 +3543,11 @@ pub mod metadata_client {
             &mut self,
             request: impl tonic::IntoRequest<super::ImportSmallRequest>,
         ) -> UnaryCall<'_, super::SmallResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/ImportSmall", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/ImportSmall",
+                request.into_request(),
+            )
         }
         pub fn drop_imported(
             &mut self,
@@ -3499,7 +3587,11 @@ pub mod metadata_client {
             &mut self,
             request: impl tonic::IntoRequest<super::KeepContentRequest>,
         ) -> UnaryCall<'_, super::KeepContentResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/KeepContent", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/KeepContent",
+                request.into_request(),
+            )
         }
         /// Reports chunks that a reader found missing or damaged. They are verified before any repair.
         pub fn report_damage(
@@ -3519,16 +3611,17 @@ pub mod metadata_client {
             &mut self,
             request: impl tonic::IntoRequest<super::CheckChunksRequest>,
         ) -> UnaryCall<'_, super::CheckChunksResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Metadata/CheckChunks", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Metadata/CheckChunks",
+                request.into_request(),
+            )
         }
     }
 }
 pub mod metadata_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Metadata: Send + Sync + 'static {
         async fn create_account(
@@ -3809,7 +3902,10 @@ pub mod metadata_server {
     }
     impl MetadataServer {
         pub fn new(inner: impl Metadata) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -3877,7 +3973,9 @@ pub mod metadata_server {
                     call.unary(|service, request| service.delete_container(request))
                 }
                 "/cairn.v1.Metadata/DeleteEmptyContainer" => {
-                    call.unary(|service, request| service.delete_empty_container(request))
+                    call.unary(|service, request| {
+                        service.delete_empty_container(request)
+                    })
                 }
                 "/cairn.v1.Metadata/LockContainer" => {
                     call.unary(|service, request| service.lock_container(request))
@@ -3915,7 +4013,9 @@ pub mod metadata_server {
                 "/cairn.v1.Metadata/FindCommit" => {
                     call.unary(|service, request| service.find_commit(request))
                 }
-                "/cairn.v1.Metadata/Abort" => call.unary(|service, request| service.abort(request)),
+                "/cairn.v1.Metadata/Abort" => {
+                    call.unary(|service, request| service.abort(request))
+                }
                 "/cairn.v1.Metadata/ShowObject" => {
                     call.unary(|service, request| service.show_object(request))
                 }
@@ -4093,7 +4193,17 @@ pub struct VerifyChunkResponse {
 }
 /// Nested message and enum types in `VerifyChunkResponse`.
 pub mod verify_chunk_response {
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
     #[repr(i32)]
     pub enum Verdict {
         Unspecified = 0,
@@ -4328,37 +4438,55 @@ pub mod volumes_client {
     }
     impl<T: Transport> VolumesClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         pub fn list_volumes(
             &mut self,
             request: impl tonic::IntoRequest<super::ListVolumesRequest>,
         ) -> UnaryCall<'_, super::ListVolumesResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Volumes/ListVolumes", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Volumes/ListVolumes",
+                request.into_request(),
+            )
         }
         /// Deletes chunks durably before it responds. Chunks that do not exist count as deleted.
         pub fn delete_chunks(
             &mut self,
             request: impl tonic::IntoRequest<super::DeleteChunksRequest>,
         ) -> UnaryCall<'_, super::DeleteChunksResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Volumes/DeleteChunks", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Volumes/DeleteChunks",
+                request.into_request(),
+            )
         }
         /// Reads a chunk from its disk and verifies every block.
         pub fn verify_chunk(
             &mut self,
             request: impl tonic::IntoRequest<super::VerifyChunkRequest>,
         ) -> UnaryCall<'_, super::VerifyChunkResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Volumes/VerifyChunk", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Volumes/VerifyChunk",
+                request.into_request(),
+            )
         }
         /// Durably rebuilds a lost chunk on this server from the remaining chunks. Also succeeds if the
         /// chunk exists and is intact, so a retry changes nothing.
@@ -4366,21 +4494,33 @@ pub mod volumes_client {
             &mut self,
             request: impl tonic::IntoRequest<super::RebuildChunkRequest>,
         ) -> UnaryCall<'_, super::RebuildChunkResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Volumes/RebuildChunk", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Volumes/RebuildChunk",
+                request.into_request(),
+            )
         }
         /// Lists the chunk names on a volume in byte order, from its index.
         pub fn list_chunks(
             &mut self,
             request: impl tonic::IntoRequest<super::ListChunksRequest>,
         ) -> UnaryCall<'_, super::ListChunksResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Volumes/ListChunks", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Volumes/ListChunks",
+                request.into_request(),
+            )
         }
         /// Reconciles a volume's index with its files, so that listings match the disk.
         pub fn check_files(
             &mut self,
             request: impl tonic::IntoRequest<super::CheckFilesRequest>,
         ) -> UnaryCall<'_, super::CheckFilesResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Volumes/CheckFiles", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Volumes/CheckFiles",
+                request.into_request(),
+            )
         }
         /// Returns a chunk's size and the object information in its footer, without reading the whole
         /// chunk.
@@ -4399,35 +4539,55 @@ pub mod volumes_client {
             &mut self,
             request: impl tonic::IntoRequest<super::CheckFootersRequest>,
         ) -> UnaryCall<'_, super::CheckFootersResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Volumes/CheckFooters", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Volumes/CheckFooters",
+                request.into_request(),
+            )
         }
         /// Returns the sizes of a page of the files in one directory of a volume.
         pub fn measure_files(
             &mut self,
             request: impl tonic::IntoRequest<super::MeasureFilesRequest>,
         ) -> UnaryCall<'_, super::MeasureFilesResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Volumes/MeasureFiles", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Volumes/MeasureFiles",
+                request.into_request(),
+            )
         }
         /// Moves chunks into the volume's trash, where reads, copies and deletions still find them.
         pub fn trash_chunks(
             &mut self,
             request: impl tonic::IntoRequest<super::TrashRequest>,
         ) -> UnaryCall<'_, super::TrashResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Volumes/TrashChunks", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Volumes/TrashChunks",
+                request.into_request(),
+            )
         }
         /// Restores chunks from the trash.
         pub fn return_chunks(
             &mut self,
             request: impl tonic::IntoRequest<super::TrashRequest>,
         ) -> UnaryCall<'_, super::TrashResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Volumes/ReturnChunks", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Volumes/ReturnChunks",
+                request.into_request(),
+            )
         }
         /// Deletes chunks that are in the trash, and no others.
         pub fn purge_trash(
             &mut self,
             request: impl tonic::IntoRequest<super::TrashRequest>,
         ) -> UnaryCall<'_, super::TrashResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Volumes/PurgeTrash", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Volumes/PurgeTrash",
+                request.into_request(),
+            )
         }
         /// Lists the chunk names in the trash, by blob. The marker is the last name of the previous page,
         /// or a blob id.
@@ -4435,7 +4595,11 @@ pub mod volumes_client {
             &mut self,
             request: impl tonic::IntoRequest<super::ListChunksRequest>,
         ) -> UnaryCall<'_, super::ListChunksResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Volumes/ListTrash", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Volumes/ListTrash",
+                request.into_request(),
+            )
         }
         /// Offers the generation of a restored cluster, and returns the generation that the volumes belong
         /// to. Deletions, rebuilds and trash operations of any other generation are rejected.
@@ -4443,16 +4607,17 @@ pub mod volumes_client {
             &mut self,
             request: impl tonic::IntoRequest<super::Era>,
         ) -> UnaryCall<'_, super::Era> {
-            client::unary(&mut self.inner, "/cairn.v1.Volumes/Follow", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Volumes/Follow",
+                request.into_request(),
+            )
         }
     }
 }
 pub mod volumes_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Volumes: Send + Sync + 'static {
         async fn list_volumes(
@@ -4536,7 +4701,10 @@ pub mod volumes_server {
     }
     impl VolumesServer {
         pub fn new(inner: impl Volumes) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -5177,17 +5345,23 @@ pub mod directory_client {
     }
     impl<T: Transport> DirectoryClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         /// Returns the map with the latest scores. Any metadata node responds from its replica, which may
         /// lag; with `leader`, only the leader of the directory partition does.
@@ -5195,7 +5369,11 @@ pub mod directory_client {
             &mut self,
             request: impl tonic::IntoRequest<super::GetMapRequest>,
         ) -> UnaryCall<'_, super::ClusterMap> {
-            client::unary(&mut self.inner, "/cairn.v1.Directory/GetMap", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Directory/GetMap",
+                request.into_request(),
+            )
         }
         /// Registers a volume, or records its new address, and returns its number.
         pub fn register_volume(
@@ -5223,7 +5401,11 @@ pub mod directory_client {
             &mut self,
             request: impl tonic::IntoRequest<super::HeartbeatRequest>,
         ) -> UnaryCall<'_, super::HeartbeatResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Directory/Heartbeat", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Directory/Heartbeat",
+                request.into_request(),
+            )
         }
         /// Succeeds if a user may delete a chunk, because no version will ever need it. Aborts the chunk's
         /// upload, unless that is committed. Served by the leader of the blob's partition.
@@ -5241,13 +5423,21 @@ pub mod directory_client {
             &mut self,
             request: impl tonic::IntoRequest<super::SetVolumeRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Directory/SetVolume", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Directory/SetVolume",
+                request.into_request(),
+            )
         }
         pub fn set_policy(
             &mut self,
             request: impl tonic::IntoRequest<super::SetPolicyRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Directory/SetPolicy", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Directory/SetPolicy",
+                request.into_request(),
+            )
         }
         /// Like SetPolicy, but also sets or removes the policy's volume class, which SetPolicy keeps.
         pub fn set_policy_class(
@@ -5265,7 +5455,11 @@ pub mod directory_client {
             &mut self,
             request: impl tonic::IntoRequest<super::GetStatusRequest>,
         ) -> UnaryCall<'_, super::NodeStatus> {
-            client::unary(&mut self.inner, "/cairn.v1.Directory/GetStatus", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Directory/GetStatus",
+                request.into_request(),
+            )
         }
         /// Lists a page of one partition's objects that have too few chunks left to be read. Served by the
         /// partition's leader.
@@ -5285,16 +5479,17 @@ pub mod directory_client {
             &mut self,
             request: impl tonic::IntoRequest<super::RaiseLevelRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Directory/RaiseLevel", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Directory/RaiseLevel",
+                request.into_request(),
+            )
         }
     }
 }
 pub mod directory_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Directory: Send + Sync + 'static {
         /// Returns the map with the latest scores. Any metadata node responds from its replica, which may
@@ -5361,7 +5556,10 @@ pub mod directory_server {
     }
     impl DirectoryServer {
         pub fn new(inner: impl Directory) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -5450,7 +5648,10 @@ pub struct Circle {
     pub halves: ::prost::alloc::vec::Vec<circle::Voters>,
     /// The addresses of voters and learners.
     #[prost(btree_map = "uint64, string", tag = "4")]
-    pub nodes: ::prost::alloc::collections::BTreeMap<u64, ::prost::alloc::string::String>,
+    pub nodes: ::prost::alloc::collections::BTreeMap<
+        u64,
+        ::prost::alloc::string::String,
+    >,
 }
 /// Nested message and enum types in `Circle`.
 pub mod circle {
@@ -5820,24 +6021,34 @@ pub mod peer_client {
     }
     impl<T: Transport> PeerClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         /// Returns the node's id, and whether it already belongs to a cluster.
         pub fn identify(
             &mut self,
             request: impl tonic::IntoRequest<super::IdentifyRequest>,
         ) -> UnaryCall<'_, super::IdentifyResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Peer/Identify", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Peer/Identify",
+                request.into_request(),
+            )
         }
         /// Requests admission after a start. The receiver compares the request with its boot record of the
         /// sender, which detects a data directory that was rolled back.
@@ -5845,13 +6056,21 @@ pub mod peer_client {
             &mut self,
             request: impl tonic::IntoRequest<super::AdmitRequest>,
         ) -> UnaryCall<'_, super::AdmitResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Peer/Admit", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Peer/Admit",
+                request.into_request(),
+            )
         }
         pub fn append_entries(
             &mut self,
             request: impl tonic::IntoRequest<super::RaftMessage>,
         ) -> UnaryCall<'_, super::RaftMessage> {
-            client::unary(&mut self.inner, "/cairn.v1.Peer/AppendEntries", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Peer/AppendEntries",
+                request.into_request(),
+            )
         }
         pub fn vote(
             &mut self,
@@ -5864,23 +6083,36 @@ pub mod peer_client {
             &mut self,
             request: impl tonic::IntoRequest<super::RaftMessage>,
         ) -> UnaryCall<'_, super::RaftMessage> {
-            client::unary(&mut self.inner, "/cairn.v1.Peer/PreVote", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Peer/PreVote",
+                request.into_request(),
+            )
         }
         /// Announces the leader's successor, which starts an election at once.
         pub fn transfer_leader(
             &mut self,
             request: impl tonic::IntoRequest<super::RaftMessage>,
         ) -> UnaryCall<'_, super::RaftMessage> {
-            client::unary(&mut self.inner, "/cairn.v1.Peer/TransferLeader", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Peer/TransferLeader",
+                request.into_request(),
+            )
         }
         /// Sends a snapshot in order. The first part carries `header`, and all parts carry data.
         pub async fn install_snapshot(
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::SnapshotPart>,
         ) -> tonic::Result<tonic::Response<super::RaftMessage>> {
-            let path = client::ready(&mut self.inner, "/cairn.v1.Peer/InstallSnapshot").await?;
+            let path = client::ready(&mut self.inner, "/cairn.v1.Peer/InstallSnapshot")
+                .await?;
             self.inner
-                .client_streaming(request.into_streaming_request(), path, crate::Codec::default())
+                .client_streaming(
+                    request.into_streaming_request(),
+                    path,
+                    crate::Codec::default(),
+                )
                 .await
         }
         /// Sends the absolute counters of containers to the partition of their accounts.
@@ -5888,66 +6120,94 @@ pub mod peer_client {
             &mut self,
             request: impl tonic::IntoRequest<super::UpdateAccountStatesRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Peer/UpdateAccount", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Peer/UpdateAccount",
+                request.into_request(),
+            )
         }
         /// Returns a log index that covers all acknowledged writes. Served by the partition's leader.
         pub fn read_index(
             &mut self,
             request: impl tonic::IntoRequest<super::ReadIndexRequest>,
         ) -> UnaryCall<'_, super::ReadIndexResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Peer/ReadIndex", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Peer/ReadIndex",
+                request.into_request(),
+            )
         }
         /// Reports the receiver's replicas.
         pub fn get_groups(
             &mut self,
             request: impl tonic::IntoRequest<super::Empty>,
         ) -> UnaryCall<'_, super::GroupsReport> {
-            client::unary(&mut self.inner, "/cairn.v1.Peer/GetGroups", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Peer/GetGroups",
+                request.into_request(),
+            )
         }
         /// Reads records for a node that has no replica of their partitions.
         pub fn read_partitions(
             &mut self,
             request: impl tonic::IntoRequest<super::ReadPartitionsRequest>,
         ) -> UnaryCall<'_, super::ReadPartitionsResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Peer/ReadPartitions", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Peer/ReadPartitions",
+                request.into_request(),
+            )
         }
         /// Has a follower run the scans of a command that the leader is about to propose.
         pub fn scan_ahead(
             &mut self,
             request: impl tonic::IntoRequest<super::ScanAheadRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Peer/ScanAhead", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Peer/ScanAhead",
+                request.into_request(),
+            )
         }
         /// Counts a loss of chunks on each volume. Served by the directory partition's leader.
         pub fn report_losses(
             &mut self,
             request: impl tonic::IntoRequest<super::ReportLossesRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Peer/ReportLosses", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Peer/ReportLosses",
+                request.into_request(),
+            )
         }
         /// Records which accounts have a quota. Served by the directory partition's leader.
         pub fn mark_quotas(
             &mut self,
             request: impl tonic::IntoRequest<super::MarkQuotasRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Peer/MarkQuotas", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Peer/MarkQuotas",
+                request.into_request(),
+            )
         }
         /// Streams a partition for a backup, with every write acknowledged before the call.
         pub async fn export_partition(
             &mut self,
             request: impl tonic::IntoRequest<super::ReadIndexRequest>,
         ) -> tonic::Result<tonic::Response<tonic::Streaming<super::ExportPart>>> {
-            let path = client::ready(&mut self.inner, "/cairn.v1.Peer/ExportPartition").await?;
-            self.inner.server_streaming(request.into_request(), path, crate::Codec::default()).await
+            let path = client::ready(&mut self.inner, "/cairn.v1.Peer/ExportPartition")
+                .await?;
+            self.inner
+                .server_streaming(request.into_request(), path, crate::Codec::default())
+                .await
         }
     }
 }
 pub mod peer_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Peer: Send + Sync + 'static {
         /// Returns the node's id, and whether it already belongs to a cluster.
@@ -6023,7 +6283,9 @@ pub mod peer_server {
         async fn export_partition(
             &self,
             request: tonic::Request<super::ReadIndexRequest>,
-        ) -> tonic::Result<tonic::Response<tonic::codegen::BoxStream<super::ExportPart>>>;
+        ) -> tonic::Result<
+            tonic::Response<tonic::codegen::BoxStream<super::ExportPart>>,
+        >;
     }
     #[derive(Clone)]
     pub struct PeerServer {
@@ -6032,7 +6294,10 @@ pub mod peer_server {
     }
     impl PeerServer {
         pub fn new(inner: impl Peer) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -6063,11 +6328,15 @@ pub mod peer_server {
                 "/cairn.v1.Peer/Identify" => {
                     call.unary(|service, request| service.identify(request))
                 }
-                "/cairn.v1.Peer/Admit" => call.unary(|service, request| service.admit(request)),
+                "/cairn.v1.Peer/Admit" => {
+                    call.unary(|service, request| service.admit(request))
+                }
                 "/cairn.v1.Peer/AppendEntries" => {
                     call.unary(|service, request| service.append_entries(request))
                 }
-                "/cairn.v1.Peer/Vote" => call.unary(|service, request| service.vote(request)),
+                "/cairn.v1.Peer/Vote" => {
+                    call.unary(|service, request| service.vote(request))
+                }
                 "/cairn.v1.Peer/PreVote" => {
                     call.unary(|service, request| service.pre_vote(request))
                 }
@@ -6075,7 +6344,9 @@ pub mod peer_server {
                     call.unary(|service, request| service.transfer_leader(request))
                 }
                 "/cairn.v1.Peer/InstallSnapshot" => {
-                    call.client_streaming(|service, request| service.install_snapshot(request))
+                    call.client_streaming(|service, request| {
+                        service.install_snapshot(request)
+                    })
                 }
                 "/cairn.v1.Peer/UpdateAccount" => {
                     call.unary(|service, request| service.update_account(request))
@@ -6099,7 +6370,9 @@ pub mod peer_server {
                     call.unary(|service, request| service.mark_quotas(request))
                 }
                 "/cairn.v1.Peer/ExportPartition" => {
-                    call.server_streaming(|service, request| service.export_partition(request))
+                    call.server_streaming(|service, request| {
+                        service.export_partition(request)
+                    })
                 }
                 _ => call.unimplemented(),
             }
@@ -6383,30 +6656,44 @@ pub mod uploads_client {
     }
     impl<T: Transport> UploadsClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         pub fn create_upload(
             &mut self,
             request: impl tonic::IntoRequest<super::CreateUploadRequest>,
         ) -> UnaryCall<'_, super::CreateUploadResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Uploads/CreateUpload", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Uploads/CreateUpload",
+                request.into_request(),
+            )
         }
         /// Commits a part whose chunks were written after a Prepare. Replaces any part with that number.
         pub fn store_part(
             &mut self,
             request: impl tonic::IntoRequest<super::StorePartRequest>,
         ) -> UnaryCall<'_, super::Part> {
-            client::unary(&mut self.inner, "/cairn.v1.Uploads/StorePart", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Uploads/StorePart",
+                request.into_request(),
+            )
         }
         /// Rejected as a conflict if a listed part is missing or was replaced.
         pub fn complete_upload(
@@ -6423,20 +6710,32 @@ pub mod uploads_client {
             &mut self,
             request: impl tonic::IntoRequest<super::AbortUploadRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Uploads/AbortUpload", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Uploads/AbortUpload",
+                request.into_request(),
+            )
         }
         /// Also works for a completed upload, as long as its version exists.
         pub fn list_parts(
             &mut self,
             request: impl tonic::IntoRequest<super::ListPartsRequest>,
         ) -> UnaryCall<'_, super::ListPartsResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Uploads/ListParts", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Uploads/ListParts",
+                request.into_request(),
+            )
         }
         pub fn list_uploads(
             &mut self,
             request: impl tonic::IntoRequest<super::ListUploadsRequest>,
         ) -> UnaryCall<'_, super::ListUploadsResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Uploads/ListUploads", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Uploads/ListUploads",
+                request.into_request(),
+            )
         }
         /// Returns a page of the parts of a version. They outlive the version by the deletion grace
         /// period.
@@ -6444,16 +6743,17 @@ pub mod uploads_client {
             &mut self,
             request: impl tonic::IntoRequest<super::LocatePartsRequest>,
         ) -> UnaryCall<'_, super::LocatePartsResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Uploads/LocateParts", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Uploads/LocateParts",
+                request.into_request(),
+            )
         }
     }
 }
 pub mod uploads_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Uploads: Send + Sync + 'static {
         async fn create_upload(
@@ -6497,7 +6797,10 @@ pub mod uploads_server {
     }
     impl UploadsServer {
         pub fn new(inner: impl Uploads) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -6805,24 +7108,34 @@ pub mod users_client {
     }
     impl<T: Transport> UsersClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         /// Exchanges a user's key for a token, which later calls send as `authorization: Bearer <token>`.
         pub fn login(
             &mut self,
             request: impl tonic::IntoRequest<super::LoginRequest>,
         ) -> UnaryCall<'_, super::LoginResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Users/Login", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Users/Login",
+                request.into_request(),
+            )
         }
         /// Proves the node's public key to a client that has an S3 access key. From release 0.6 on. Below
         /// feature level 15, every node responds, because the leader may be older.
@@ -6862,32 +7175,52 @@ pub mod users_client {
             &mut self,
             request: impl tonic::IntoRequest<super::PutUserRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Users/PutUser", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Users/PutUser",
+                request.into_request(),
+            )
         }
         pub fn show_user(
             &mut self,
             request: impl tonic::IntoRequest<super::UserRequest>,
         ) -> UnaryCall<'_, super::User> {
-            client::unary(&mut self.inner, "/cairn.v1.Users/ShowUser", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Users/ShowUser",
+                request.into_request(),
+            )
         }
         pub fn list_users(
             &mut self,
             request: impl tonic::IntoRequest<super::ListUsersRequest>,
         ) -> UnaryCall<'_, super::ListUsersResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Users/ListUsers", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Users/ListUsers",
+                request.into_request(),
+            )
         }
         pub fn delete_user(
             &mut self,
             request: impl tonic::IntoRequest<super::DeleteUserRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Users/DeleteUser", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Users/DeleteUser",
+                request.into_request(),
+            )
         }
         /// Suspends a user or an account, or lifts the suspension.
         pub fn set_suspended(
             &mut self,
             request: impl tonic::IntoRequest<super::SetSuspendedRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Users/SetSuspended", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Users/SetSuspended",
+                request.into_request(),
+            )
         }
         /// Lists the suspended accounts, in byte order.
         pub fn list_suspended_accounts(
@@ -6915,10 +7248,7 @@ pub mod users_client {
 }
 pub mod users_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Users: Send + Sync + 'static {
         /// Exchanges a user's key for a token, which later calls send as `authorization: Bearer <token>`.
@@ -6981,7 +7311,10 @@ pub mod users_server {
     }
     impl UsersServer {
         pub fn new(inner: impl Users) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -7009,7 +7342,9 @@ pub mod users_server {
         fn call(&mut self, request: http::Request<Body>) -> ResponseFuture {
             let call = IncomingCall::new(self.inner.clone(), request, self.limits);
             match call.path() {
-                "/cairn.v1.Users/Login" => call.unary(|service, request| service.login(request)),
+                "/cairn.v1.Users/Login" => {
+                    call.unary(|service, request| service.login(request))
+                }
                 "/cairn.v1.Users/ExchangeKeyProofs" => {
                     call.unary(|service, request| service.exchange_key_proofs(request))
                 }
@@ -7035,7 +7370,9 @@ pub mod users_server {
                     call.unary(|service, request| service.set_suspended(request))
                 }
                 "/cairn.v1.Users/ListSuspendedAccounts" => {
-                    call.unary(|service, request| service.list_suspended_accounts(request))
+                    call.unary(|service, request| {
+                        service.list_suspended_accounts(request)
+                    })
                 }
                 "/cairn.v1.Users/IsAccountSuspended" => {
                     call.unary(|service, request| service.is_account_suspended(request))
@@ -7234,83 +7571,129 @@ pub mod keys_client {
     }
     impl<T: Transport> KeysClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         pub fn create_access_key(
             &mut self,
             request: impl tonic::IntoRequest<super::CreateAccessKeyRequest>,
         ) -> UnaryCall<'_, super::AccessKey> {
-            client::unary(&mut self.inner, "/cairn.v1.Keys/CreateAccessKey", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Keys/CreateAccessKey",
+                request.into_request(),
+            )
         }
         pub fn update_access_key(
             &mut self,
             request: impl tonic::IntoRequest<super::UpdateAccessKeyRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Keys/UpdateAccessKey", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Keys/UpdateAccessKey",
+                request.into_request(),
+            )
         }
         pub fn delete_access_key(
             &mut self,
             request: impl tonic::IntoRequest<super::DeleteAccessKeyRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Keys/DeleteAccessKey", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Keys/DeleteAccessKey",
+                request.into_request(),
+            )
         }
         pub fn list_access_keys(
             &mut self,
             request: impl tonic::IntoRequest<super::ListAccessKeysRequest>,
         ) -> UnaryCall<'_, super::ListAccessKeysResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Keys/ListAccessKeys", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Keys/ListAccessKeys",
+                request.into_request(),
+            )
         }
         /// Compares a secret with the stored one, which operators cannot read.
         pub fn check_secret_key(
             &mut self,
             request: impl tonic::IntoRequest<super::CheckSecretKeyRequest>,
         ) -> UnaryCall<'_, super::CheckSecretKeyResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Keys/CheckSecretKey", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Keys/CheckSecretKey",
+                request.into_request(),
+            )
         }
         /// Tells whether a user's password is also a secret key.
         pub fn check_password(
             &mut self,
             request: impl tonic::IntoRequest<super::CheckPasswordRequest>,
         ) -> UnaryCall<'_, super::CheckPasswordResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Keys/CheckPassword", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Keys/CheckPassword",
+                request.into_request(),
+            )
         }
         /// Replaces a key's secret, and keeps its restrictions.
         pub fn set_secret_key(
             &mut self,
             request: impl tonic::IntoRequest<super::SetSecretKeyRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Keys/SetSecretKey", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Keys/SetSecretKey",
+                request.into_request(),
+            )
         }
         /// Returns a key with its sealed secret, for gateways.
         pub fn find_access_key(
             &mut self,
             request: impl tonic::IntoRequest<super::FindAccessKeyRequest>,
         ) -> UnaryCall<'_, super::FindAccessKeyResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Keys/FindAccessKey", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Keys/FindAccessKey",
+                request.into_request(),
+            )
         }
         /// Records that keys were just used, for gateways.
         pub fn report_key_uses(
             &mut self,
             request: impl tonic::IntoRequest<super::ReportKeyUsesRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Keys/ReportKeyUses", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Keys/ReportKeyUses",
+                request.into_request(),
+            )
         }
         /// The first call creates the master key.
         pub fn get_master_key(
             &mut self,
             request: impl tonic::IntoRequest<super::Empty>,
         ) -> UnaryCall<'_, super::MasterKey> {
-            client::unary(&mut self.inner, "/cairn.v1.Keys/GetMasterKey", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Keys/GetMasterKey",
+                request.into_request(),
+            )
         }
         /// Rejected unless the leader's cluster secret opens the new seals. If that secret also opens the
         /// old seals, both must contain the same key.
@@ -7318,16 +7701,17 @@ pub mod keys_client {
             &mut self,
             request: impl tonic::IntoRequest<super::PutMasterKeyRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Keys/PutMasterKey", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Keys/PutMasterKey",
+                request.into_request(),
+            )
         }
     }
 }
 pub mod keys_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Keys: Send + Sync + 'static {
         async fn create_access_key(
@@ -7390,7 +7774,10 @@ pub mod keys_server {
     }
     impl KeysServer {
         pub fn new(inner: impl Keys) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -7749,30 +8136,44 @@ pub mod buckets_client {
     }
     impl<T: Transport> BucketsClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         /// The leader of the slot of the bucket name serves the next three calls.
         pub fn claim_bucket(
             &mut self,
             request: impl tonic::IntoRequest<super::ClaimBucketRequest>,
         ) -> UnaryCall<'_, super::Claim> {
-            client::unary(&mut self.inner, "/cairn.v1.Buckets/ClaimBucket", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Buckets/ClaimBucket",
+                request.into_request(),
+            )
         }
         pub fn show_claim(
             &mut self,
             request: impl tonic::IntoRequest<super::ShowClaimRequest>,
         ) -> UnaryCall<'_, super::ShowClaimResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Buckets/ShowClaim", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Buckets/ShowClaim",
+                request.into_request(),
+            )
         }
         pub fn release_bucket(
             &mut self,
@@ -7789,37 +8190,61 @@ pub mod buckets_client {
             &mut self,
             request: impl tonic::IntoRequest<super::PutDocumentRequest>,
         ) -> UnaryCall<'_, super::StepResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Buckets/PutDocument", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Buckets/PutDocument",
+                request.into_request(),
+            )
         }
         pub fn get_document(
             &mut self,
             request: impl tonic::IntoRequest<super::GetDocumentRequest>,
         ) -> UnaryCall<'_, super::GetDocumentResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Buckets/GetDocument", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Buckets/GetDocument",
+                request.into_request(),
+            )
         }
         pub fn show_jobs(
             &mut self,
             request: impl tonic::IntoRequest<super::ShowJobsRequest>,
         ) -> UnaryCall<'_, super::Jobs> {
-            client::unary(&mut self.inner, "/cairn.v1.Buckets/ShowJobs", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Buckets/ShowJobs",
+                request.into_request(),
+            )
         }
         pub fn record_job(
             &mut self,
             request: impl tonic::IntoRequest<super::RecordJobRequest>,
         ) -> UnaryCall<'_, super::Job> {
-            client::unary(&mut self.inner, "/cairn.v1.Buckets/RecordJob", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Buckets/RecordJob",
+                request.into_request(),
+            )
         }
         pub fn list_events(
             &mut self,
             request: impl tonic::IntoRequest<super::ListEventsRequest>,
         ) -> UnaryCall<'_, super::ListEventsResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Buckets/ListEvents", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Buckets/ListEvents",
+                request.into_request(),
+            )
         }
         pub fn events_done(
             &mut self,
             request: impl tonic::IntoRequest<super::EventsDoneRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Buckets/EventsDone", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Buckets/EventsDone",
+                request.into_request(),
+            )
         }
         /// The leader of the directory partition serves the next two calls from its own replicas of all
         /// partitions, which may lag.
@@ -7827,22 +8252,27 @@ pub mod buckets_client {
             &mut self,
             request: impl tonic::IntoRequest<super::DueJobsRequest>,
         ) -> UnaryCall<'_, super::Jobs> {
-            client::unary(&mut self.inner, "/cairn.v1.Buckets/DueJobs", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Buckets/DueJobs",
+                request.into_request(),
+            )
         }
         pub fn list_jobs(
             &mut self,
             request: impl tonic::IntoRequest<super::ListJobsRequest>,
         ) -> UnaryCall<'_, super::Jobs> {
-            client::unary(&mut self.inner, "/cairn.v1.Buckets/ListJobs", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Buckets/ListJobs",
+                request.into_request(),
+            )
         }
     }
 }
 pub mod buckets_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Buckets: Send + Sync + 'static {
         /// The leader of the slot of the bucket name serves the next three calls.
@@ -7901,7 +8331,10 @@ pub mod buckets_server {
     }
     impl BucketsServer {
         pub fn new(inner: impl Buckets) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -8312,7 +8745,10 @@ pub mod census {
         #[prost(message, optional, tag = "6")]
         pub now: ::core::option::Option<Margin>,
         #[prost(btree_map = "string, message", tag = "7")]
-        pub without: ::prost::alloc::collections::BTreeMap<::prost::alloc::string::String, Margin>,
+        pub without: ::prost::alloc::collections::BTreeMap<
+            ::prost::alloc::string::String,
+            Margin,
+        >,
         #[prost(sint32, optional, tag = "8")]
         pub disk_losses: ::core::option::Option<i32>,
     }
@@ -8350,7 +8786,17 @@ pub mod census {
         #[prost(uint64, tag = "10")]
         pub locked_bytes: u64,
     }
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
     #[repr(i32)]
     pub enum Kind {
         Plain = 0,
@@ -8433,7 +8879,17 @@ pub mod passes {
         #[prost(btree_map = "uint32, uint64", tag = "13")]
         pub held: ::prost::alloc::collections::BTreeMap<u32, u64>,
     }
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
     #[repr(i32)]
     pub enum Stage {
         Walk = 0,
@@ -8658,17 +9114,23 @@ pub mod alerts_client {
     }
     impl<T: Transport> AlertsClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         /// Merges the caller's outbox into the node's, and returns the result.
         pub fn exchange_alerts(
@@ -8686,16 +9148,17 @@ pub mod alerts_client {
             &mut self,
             request: impl tonic::IntoRequest<super::Empty>,
         ) -> UnaryCall<'_, super::TestAlertsResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Alerts/TestAlerts", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Alerts/TestAlerts",
+                request.into_request(),
+            )
         }
     }
 }
 pub mod alerts_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     /// The alerts that a cluster sends about its health. Every metadata node serves these calls, also
     /// without a leader.
     #[tonic::async_trait]
@@ -8720,7 +9183,10 @@ pub mod alerts_server {
     }
     impl AlertsServer {
         pub fn new(inner: impl Alerts) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -8767,24 +9233,34 @@ pub mod upkeep_client {
     }
     impl<T: Transport> UpkeepClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         /// Reports on a node's workers, and on the census of the partitions that it leads.
         pub fn get_upkeep(
             &mut self,
             request: impl tonic::IntoRequest<super::GetUpkeepRequest>,
         ) -> UnaryCall<'_, super::UpkeepReport> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/GetUpkeep", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/GetUpkeep",
+                request.into_request(),
+            )
         }
         /// Reports a gateway's check of a Vault. The gateway calls every node, which keeps the report in
         /// memory.
@@ -8792,7 +9268,11 @@ pub mod upkeep_client {
             &mut self,
             request: impl tonic::IntoRequest<super::VaultStatus>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/ReportVault", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/ReportVault",
+                request.into_request(),
+            )
         }
         /// Reports whether a gateway can serve. The gateway calls every node, which keeps the report in
         /// memory.
@@ -8800,7 +9280,11 @@ pub mod upkeep_client {
             &mut self,
             request: impl tonic::IntoRequest<super::GatewayStatus>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/ReportGateway", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/ReportGateway",
+                request.into_request(),
+            )
         }
         /// Reports the remotes in a gateway's settings. The gateway calls every node, which keeps the
         /// report in memory.
@@ -8808,7 +9292,11 @@ pub mod upkeep_client {
             &mut self,
             request: impl tonic::IntoRequest<super::ReportRemotesRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/ReportRemotes", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/ReportRemotes",
+                request.into_request(),
+            )
         }
         /// Reports the servers that a daemon reaches poorly or not at all. The daemon calls every node,
         /// which keeps the report in memory.
@@ -8816,7 +9304,11 @@ pub mod upkeep_client {
             &mut self,
             request: impl tonic::IntoRequest<super::LinkReport>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/ReportLinks", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/ReportLinks",
+                request.into_request(),
+            )
         }
         /// Reports the state of a gateway's workers, and returns their limits. Served by the leader of the
         /// directory partition, which keeps the report in memory.
@@ -8824,7 +9316,11 @@ pub mod upkeep_client {
             &mut self,
             request: impl tonic::IntoRequest<super::ReportWorkersRequest>,
         ) -> UnaryCall<'_, super::ReportWorkersResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/ReportWorkers", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/ReportWorkers",
+                request.into_request(),
+            )
         }
         /// Reports a gateway's requests, and returns a list of `Watch`. The gateway calls one node, which
         /// keeps the counts in memory.
@@ -8843,7 +9339,11 @@ pub mod upkeep_client {
             &mut self,
             request: impl tonic::IntoRequest<super::GetActivityRequest>,
         ) -> UnaryCall<'_, super::ActivityResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/GetActivity", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/GetActivity",
+                request.into_request(),
+            )
         }
         /// Creates or renews a watch, and returns its `TraceBatch` without waiting. The client calls every
         /// node, because a gateway gets the watches only of the node that it reports to.
@@ -8851,7 +9351,11 @@ pub mod upkeep_client {
             &mut self,
             request: impl tonic::IntoRequest<super::GetTraceRequest>,
         ) -> UnaryCall<'_, super::ActivityResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/GetTrace", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/GetTrace",
+                request.into_request(),
+            )
         }
         /// Pauses a worker, sets its rate or period, or requests a pass. Served by the leader of the
         /// directory partition.
@@ -8859,7 +9363,11 @@ pub mod upkeep_client {
             &mut self,
             request: impl tonic::IntoRequest<super::SetWorkerRequest>,
         ) -> UnaryCall<'_, super::SetWorkerResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/SetWorker", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/SetWorker",
+                request.into_request(),
+            )
         }
         /// Sets the redundancy goal of a policy, together with the policy's code. Served by the leader of
         /// the directory partition.
@@ -8867,21 +9375,33 @@ pub mod upkeep_client {
             &mut self,
             request: impl tonic::IntoRequest<super::SetGoalRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/SetGoal", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/SetGoal",
+                request.into_request(),
+            )
         }
         /// Sets the least parity that new data may have. Served by the leader of the directory partition.
         pub fn set_min_parity(
             &mut self,
             request: impl tonic::IntoRequest<super::SetMinParityRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/SetMinParity", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/SetMinParity",
+                request.into_request(),
+            )
         }
         /// Counts the time that the clock has skipped as passed. Served by the partition's leader.
         pub fn confirm_clock(
             &mut self,
             request: impl tonic::IntoRequest<super::ConfirmClockRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/ConfirmClock", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/ConfirmClock",
+                request.into_request(),
+            )
         }
         /// Pauses a volume, or allows the deletion of its garbage. Served by the leader of the directory
         /// partition.
@@ -8889,7 +9409,11 @@ pub mod upkeep_client {
             &mut self,
             request: impl tonic::IntoRequest<super::MarkVolumeRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/MarkVolume", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/MarkVolume",
+                request.into_request(),
+            )
         }
         /// Lists a page of a partition's unreferenced chunks on one volume. Served by the partition's
         /// leader.
@@ -8897,14 +9421,22 @@ pub mod upkeep_client {
             &mut self,
             request: impl tonic::IntoRequest<super::ListGarbageRequest>,
         ) -> UnaryCall<'_, super::ListGarbageResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/ListGarbage", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/ListGarbage",
+                request.into_request(),
+            )
         }
         /// Lists the largest accounts and buckets. Served by the leader of the directory partition.
         pub fn get_usage(
             &mut self,
             request: impl tonic::IntoRequest<super::GetUsageRequest>,
         ) -> UnaryCall<'_, super::UsageReport> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/GetUsage", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/GetUsage",
+                request.into_request(),
+            )
         }
         /// Lists the largest buckets of an account. Served by the leader of the account's partition.
         pub fn get_account_usage(
@@ -8923,23 +9455,28 @@ pub mod upkeep_client {
             &mut self,
             request: impl tonic::IntoRequest<super::Empty>,
         ) -> UnaryCall<'_, super::SpaceReport> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/GetSpace", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/GetSpace",
+                request.into_request(),
+            )
         }
         /// Like GetSpace, but first starts a measurement of all chunk files, unless one is running.
         pub fn measure_space(
             &mut self,
             request: impl tonic::IntoRequest<super::Empty>,
         ) -> UnaryCall<'_, super::SpaceReport> {
-            client::unary(&mut self.inner, "/cairn.v1.Upkeep/MeasureSpace", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/MeasureSpace",
+                request.into_request(),
+            )
         }
     }
 }
 pub mod upkeep_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Upkeep: Send + Sync + 'static {
         /// Reports on a node's workers, and on the census of the partitions that it leads.
@@ -9057,7 +9594,10 @@ pub mod upkeep_server {
     }
     impl UpkeepServer {
         pub fn new(inner: impl Upkeep) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -9271,7 +9811,17 @@ pub mod sets_report {
         #[prost(string, optional, tag = "7")]
         pub waits_for: ::core::option::Option<::prost::alloc::string::String>,
     }
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
     #[repr(i32)]
     pub enum Stage {
         Planned = 0,
@@ -9393,31 +9943,45 @@ pub mod membership_client {
     }
     impl<T: Transport> MembershipClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         /// Adds a new node as a learner.
         pub fn join(
             &mut self,
             request: impl tonic::IntoRequest<super::JoinRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Membership/Join", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Membership/Join",
+                request.into_request(),
+            )
         }
         /// The same as Join. Only nodes of release 0.5 send it.
         pub fn join_set(
             &mut self,
             request: impl tonic::IntoRequest<super::JoinRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Membership/JoinSet", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Membership/JoinSet",
+                request.into_request(),
+            )
         }
         pub fn get_members(
             &mut self,
@@ -9444,7 +10008,11 @@ pub mod membership_client {
             &mut self,
             request: impl tonic::IntoRequest<super::Empty>,
         ) -> UnaryCall<'_, super::SetsReport> {
-            client::unary(&mut self.inner, "/cairn.v1.Membership/GetSets", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Membership/GetSets",
+                request.into_request(),
+            )
         }
         /// Starts a change of the replica sets. Idempotent.
         pub fn change_sets(
@@ -9482,10 +10050,7 @@ pub mod membership_client {
 }
 pub mod membership_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Membership: Send + Sync + 'static {
         /// Adds a new node as a learner.
@@ -9533,7 +10098,10 @@ pub mod membership_server {
     }
     impl MembershipServer {
         pub fn new(inner: impl Membership) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -9561,7 +10129,9 @@ pub mod membership_server {
         fn call(&mut self, request: http::Request<Body>) -> ResponseFuture {
             let call = IncomingCall::new(self.inner.clone(), request, self.limits);
             match call.path() {
-                "/cairn.v1.Membership/Join" => call.unary(|service, request| service.join(request)),
+                "/cairn.v1.Membership/Join" => {
+                    call.unary(|service, request| service.join(request))
+                }
                 "/cairn.v1.Membership/JoinSet" => {
                     call.unary(|service, request| service.join_set(request))
                 }
@@ -9728,7 +10298,17 @@ pub mod drop_lost_response {
         #[prost(uint64, optional, tag = "9")]
         pub older: ::core::option::Option<u64>,
     }
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
     #[repr(i32)]
     pub enum Verdict {
         Unspecified = 0,
@@ -9875,25 +10455,34 @@ pub mod recoveries_client {
     }
     impl<T: Transport> RecoveriesClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         /// Streams a backup file that contains every write acknowledged before the call.
         pub async fn backup(
             &mut self,
             request: impl tonic::IntoRequest<super::Empty>,
         ) -> tonic::Result<tonic::Response<tonic::Streaming<super::BackupPart>>> {
-            let path = client::ready(&mut self.inner, "/cairn.v1.Recoveries/Backup").await?;
-            self.inner.server_streaming(request.into_request(), path, crate::Codec::default()).await
+            let path = client::ready(&mut self.inner, "/cairn.v1.Recoveries/Backup")
+                .await?;
+            self.inner
+                .server_streaming(request.into_request(), path, crate::Codec::default())
+                .await
         }
         /// The partition's leader serves this call and the next two.
         pub fn get_recovery(
@@ -9956,7 +10545,11 @@ pub mod recoveries_client {
             &mut self,
             request: impl tonic::IntoRequest<super::DropLostRequest>,
         ) -> UnaryCall<'_, super::DropLostResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Recoveries/DropLost", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Recoveries/DropLost",
+                request.into_request(),
+            )
         }
         /// Lists a page of the blobs that the backup does not reference.
         pub fn list_unclaimed(
@@ -9985,17 +10578,16 @@ pub mod recoveries_client {
 }
 pub mod recoveries_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Recoveries: Send + Sync + 'static {
         /// Streams a backup file that contains every write acknowledged before the call.
         async fn backup(
             &self,
             request: tonic::Request<super::Empty>,
-        ) -> tonic::Result<tonic::Response<tonic::codegen::BoxStream<super::BackupPart>>>;
+        ) -> tonic::Result<
+            tonic::Response<tonic::codegen::BoxStream<super::BackupPart>>,
+        >;
         /// The partition's leader serves this call and the next two.
         async fn get_recovery(
             &self,
@@ -10046,7 +10638,10 @@ pub mod recoveries_server {
     }
     impl RecoveriesServer {
         pub fn new(inner: impl Recoveries) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -10275,8 +10870,10 @@ pub struct Identity {
     #[prost(message, optional, tag = "12")]
     pub limits: ::core::option::Option<identity::Limits>,
     #[prost(btree_map = "string, message", tag = "13")]
-    pub key_limits:
-        ::prost::alloc::collections::BTreeMap<::prost::alloc::string::String, identity::Limits>,
+    pub key_limits: ::prost::alloc::collections::BTreeMap<
+        ::prost::alloc::string::String,
+        identity::Limits,
+    >,
     #[prost(uint64, optional, tag = "14")]
     pub login_profile: ::core::option::Option<u64>,
     #[prost(string, optional, tag = "15")]
@@ -10552,38 +11149,56 @@ pub mod iam_client {
     }
     impl<T: Transport> IamClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         /// Decides a request of a user or IAM role without making it.
         pub fn check_access(
             &mut self,
             request: impl tonic::IntoRequest<super::CheckAccessRequest>,
         ) -> UnaryCall<'_, super::CheckAccessResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/CheckAccess", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/CheckAccess",
+                request.into_request(),
+            )
         }
         /// Returns the identity, or an empty list.
         pub fn get_identity(
             &mut self,
             request: impl tonic::IntoRequest<super::IdentityName>,
         ) -> UnaryCall<'_, super::IdentityPage> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/GetIdentity", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/GetIdentity",
+                request.into_request(),
+            )
         }
         /// Lists the identities of the request's account and kind after its name, which may be empty.
         pub fn list_identities(
             &mut self,
             request: impl tonic::IntoRequest<super::IdentityName>,
         ) -> UnaryCall<'_, super::IdentityPage> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/ListIdentities", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/ListIdentities",
+                request.into_request(),
+            )
         }
         /// Like ListIdentities, with only the name and the path of each.
         pub fn list_identity_names(
@@ -10601,34 +11216,54 @@ pub mod iam_client {
             &mut self,
             request: impl tonic::IntoRequest<super::IdentityName>,
         ) -> UnaryCall<'_, super::IdentityNames> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/ListHolders", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/ListHolders",
+                request.into_request(),
+            )
         }
         /// Lists one page of identities or of holders, from any name on.
         pub fn list_name_page(
             &mut self,
             request: impl tonic::IntoRequest<super::ListNamePageRequest>,
         ) -> UnaryCall<'_, super::NamePage> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/ListNamePage", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/ListNamePage",
+                request.into_request(),
+            )
         }
         /// Creates an identity, or replaces the one with the same revision.
         pub fn put_identity(
             &mut self,
             request: impl tonic::IntoRequest<super::PutIdentityRequest>,
         ) -> UnaryCall<'_, super::Identity> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/PutIdentity", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/PutIdentity",
+                request.into_request(),
+            )
         }
         pub fn delete_identity(
             &mut self,
             request: impl tonic::IntoRequest<super::DeleteIdentityRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/DeleteIdentity", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/DeleteIdentity",
+                request.into_request(),
+            )
         }
         /// Returns everything that decides the rights of a user or IAM role, from one snapshot.
         pub fn resolve_principal(
             &mut self,
             request: impl tonic::IntoRequest<super::IdentityName>,
         ) -> UnaryCall<'_, super::ResolvePrincipalResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/ResolvePrincipal", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/ResolvePrincipal",
+                request.into_request(),
+            )
         }
         /// Lists the accounts that ever had a user, an identity or a KMS key, by rising number.
         pub fn list_numbered_accounts(
@@ -10646,83 +11281,124 @@ pub mod iam_client {
             &mut self,
             request: impl tonic::IntoRequest<super::SetPoliciesBindRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/SetPoliciesBind", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/SetPoliciesBind",
+                request.into_request(),
+            )
         }
         /// Returns the key, or an empty list.
         pub fn get_kms_key(
             &mut self,
             request: impl tonic::IntoRequest<super::GetKmsKeyRequest>,
         ) -> UnaryCall<'_, super::KmsKeyPage> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/GetKmsKey", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/GetKmsKey",
+                request.into_request(),
+            )
         }
         pub fn list_kms_keys(
             &mut self,
             request: impl tonic::IntoRequest<super::ListKmsKeysRequest>,
         ) -> UnaryCall<'_, super::KmsKeyPage> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/ListKmsKeys", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/ListKmsKeys",
+                request.into_request(),
+            )
         }
         /// Creates a key, or replaces the one with the same revision.
         pub fn put_kms_key(
             &mut self,
             request: impl tonic::IntoRequest<super::PutKmsKeyRequest>,
         ) -> UnaryCall<'_, super::KmsKey> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/PutKmsKey", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/PutKmsKey",
+                request.into_request(),
+            )
         }
         /// Deletes a key of which Vault has generated no version.
         pub fn delete_kms_key(
             &mut self,
             request: impl tonic::IntoRequest<super::DeleteKmsKeyRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/DeleteKmsKey", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/DeleteKmsKey",
+                request.into_request(),
+            )
         }
         /// Signs a presigned URL for one object with a new temporary key, which has the caller's rights.
         pub fn create_share_link(
             &mut self,
             request: impl tonic::IntoRequest<super::CreateShareLinkRequest>,
         ) -> UnaryCall<'_, super::CreateShareLinkResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/CreateShareLink", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/CreateShareLink",
+                request.into_request(),
+            )
         }
         /// Lists the links that have not expired. An access key reaches only the links that it has made.
         pub fn list_share_links(
             &mut self,
             request: impl tonic::IntoRequest<super::ShareLinkQuery>,
         ) -> UnaryCall<'_, super::ShareLinks> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/ListShareLinks", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/ListShareLinks",
+                request.into_request(),
+            )
         }
         /// Ends the link with the query's ID, and returns it.
         pub fn end_share_link(
             &mut self,
             request: impl tonic::IntoRequest<super::ShareLinkQuery>,
         ) -> UnaryCall<'_, super::ShareLink> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/EndShareLink", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/EndShareLink",
+                request.into_request(),
+            )
         }
         /// The records of logouts and share links, for gateways. They need feature level 15.
         pub fn end_login(
             &mut self,
             request: impl tonic::IntoRequest<super::EndLoginRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/EndLogin", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/EndLogin",
+                request.into_request(),
+            )
         }
         pub fn is_logged_out(
             &mut self,
             request: impl tonic::IntoRequest<super::ConsoleLogin>,
         ) -> UnaryCall<'_, super::IsLoggedOutResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/IsLoggedOut", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/IsLoggedOut",
+                request.into_request(),
+            )
         }
         pub fn has_share_link(
             &mut self,
             request: impl tonic::IntoRequest<super::HasShareLinkRequest>,
         ) -> UnaryCall<'_, super::HasShareLinkResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Iam/HasShareLink", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Iam/HasShareLink",
+                request.into_request(),
+            )
         }
     }
 }
 pub mod iam_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     /// The calls with RIGHT_KNOWN serve operators. Other users reach only their own account, and need the
     /// actions of IAM (`crates/meta/src/service/auth/service_needs.rs`).
     #[tonic::async_trait]
@@ -10838,7 +11514,10 @@ pub mod iam_server {
     }
     impl IamServer {
         pub fn new(inner: impl Iam) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -10894,7 +11573,9 @@ pub mod iam_server {
                     call.unary(|service, request| service.resolve_principal(request))
                 }
                 "/cairn.v1.Iam/ListNumberedAccounts" => {
-                    call.unary(|service, request| service.list_numbered_accounts(request))
+                    call.unary(|service, request| {
+                        service.list_numbered_accounts(request)
+                    })
                 }
                 "/cairn.v1.Iam/SetPoliciesBind" => {
                     call.unary(|service, request| service.set_policies_bind(request))
@@ -10980,24 +11661,34 @@ pub mod data_keys_client {
     }
     impl<T: Transport> DataKeysClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         /// Opens the data key of a version. The response is empty if the version is not encrypted.
         pub fn get_data_key(
             &mut self,
             request: impl tonic::IntoRequest<super::LocateRequest>,
         ) -> UnaryCall<'_, super::DataKey> {
-            client::unary(&mut self.inner, "/cairn.v1.DataKeys/GetDataKey", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.DataKeys/GetDataKey",
+                request.into_request(),
+            )
         }
         /// Returns the key of one new object or part, which opens no existing data.
         pub fn generate_data_key(
@@ -11014,10 +11705,7 @@ pub mod data_keys_client {
 }
 pub mod data_keys_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait DataKeys: Send + Sync + 'static {
         /// Opens the data key of a version. The response is empty if the version is not encrypted.
@@ -11038,7 +11726,10 @@ pub mod data_keys_server {
     }
     impl DataKeysServer {
         pub fn new(inner: impl DataKeys) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -11508,17 +12199,23 @@ pub mod replicas_client {
     }
     impl<T: Transport> ReplicasClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         /// Makes a container a replica. Incremental.
         pub fn accept_replica(
@@ -11547,14 +12244,22 @@ pub mod replicas_client {
             &mut self,
             request: impl tonic::IntoRequest<super::OpenSessionRequest>,
         ) -> UnaryCall<'_, super::OpenSessionResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Replicas/OpenSession", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Replicas/OpenSession",
+                request.into_request(),
+            )
         }
         /// Rejected as a conflict if the session has ended.
         pub fn show_session(
             &mut self,
             request: impl tonic::IntoRequest<super::SessionRef>,
         ) -> UnaryCall<'_, super::ReplicaStatus> {
-            client::unary(&mut self.inner, "/cairn.v1.Replicas/ShowSession", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Replicas/ShowSession",
+                request.into_request(),
+            )
         }
         pub fn update_session(
             &mut self,
@@ -11571,14 +12276,22 @@ pub mod replicas_client {
             &mut self,
             request: impl tonic::IntoRequest<super::SyncObjectRequest>,
         ) -> UnaryCall<'_, super::SmallResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Replicas/SyncObject", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Replicas/SyncObject",
+                request.into_request(),
+            )
         }
         /// Replaces the data of a version, or of one of its parts, with equal bytes.
         pub fn heal_data(
             &mut self,
             request: impl tonic::IntoRequest<super::HealDataRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Replicas/HealData", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Replicas/HealData",
+                request.into_request(),
+            )
         }
         /// Records the hash that checks the healing of a version that has none of its own.
         pub fn record_mirror_hash(
@@ -11627,10 +12340,7 @@ pub mod replicas_client {
 }
 pub mod replicas_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Replicas: Send + Sync + 'static {
         /// Makes a container a replica. Incremental.
@@ -11694,7 +12404,10 @@ pub mod replicas_server {
     }
     impl ReplicasServer {
         pub fn new(inner: impl Replicas) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -11891,7 +12604,17 @@ pub struct ListReplicationsRequest {
 }
 /// Nested message and enum types in `ListReplicationsRequest`.
 pub mod list_replications_request {
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
     #[repr(i32)]
     pub enum Kind {
         Sources = 0,
@@ -12023,7 +12746,10 @@ pub struct RecordReplicationRequest {
     /// 16 bytes
     #[prost(bytes = "vec", tag = "4")]
     pub holder: ::prost::alloc::vec::Vec<u8>,
-    #[prost(oneof = "record_replication_request::Step", tags = "5, 6, 7, 8, 9, 10, 11, 12, 13")]
+    #[prost(
+        oneof = "record_replication_request::Step",
+        tags = "5, 6, 7, 8, 9, 10, 11, 12, 13"
+    )]
     pub step: ::core::option::Option<record_replication_request::Step>,
 }
 /// Nested message and enum types in `RecordReplicationRequest`.
@@ -12121,17 +12847,23 @@ pub mod replication_client {
     }
     impl<T: Transport> ReplicationClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         /// Returns a container's status as a source or as a replica, or neither.
         pub fn show_replication(
@@ -12201,10 +12933,7 @@ pub mod replication_client {
 }
 pub mod replication_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Replication: Send + Sync + 'static {
         /// Returns a container's status as a source or as a replica, or neither.
@@ -12243,7 +12972,10 @@ pub mod replication_server {
     }
     impl ReplicationServer {
         pub fn new(inner: impl Replication) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]
@@ -12287,7 +13019,9 @@ pub mod replication_server {
                     call.unary(|service, request| service.record_replication(request))
                 }
                 "/cairn.v1.Replication/ShowReplicationState" => {
-                    call.unary(|service, request| service.show_replication_state(request))
+                    call.unary(|service, request| {
+                        service.show_replication_state(request)
+                    })
                 }
                 _ => call.unimplemented(),
             }
@@ -12402,30 +13136,44 @@ pub mod sites_client {
     }
     impl<T: Transport> SitesClient<T> {
         pub fn new(transport: T) -> Self {
-            Self { inner: tonic::client::Grpc::new(transport) }
+            Self {
+                inner: tonic::client::Grpc::new(transport),
+            }
         }
         /// Limits the size of a response. Default: 4 MiB.
         #[must_use]
         pub fn max_decoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_decoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_decoding_message_size(limit),
+            }
         }
         /// Limits the size of a request. Default: no limit.
         #[must_use]
         pub fn max_encoding_message_size(self, limit: usize) -> Self {
-            Self { inner: self.inner.max_encoding_message_size(limit) }
+            Self {
+                inner: self.inner.max_encoding_message_size(limit),
+            }
         }
         /// Returns a `SiteList`.
         pub fn list_sites(
             &mut self,
             request: impl tonic::IntoRequest<super::ListSitesRequest>,
         ) -> UnaryCall<'_, super::SiteRecord> {
-            client::unary(&mut self.inner, "/cairn.v1.Sites/ListSites", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Sites/ListSites",
+                request.into_request(),
+            )
         }
         pub fn set_remote(
             &mut self,
             request: impl tonic::IntoRequest<super::SetRemoteRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Sites/SetRemote", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Sites/SetRemote",
+                request.into_request(),
+            )
         }
         /// Orders a role, or removes the mirror.
         pub fn set_account_mirror(
@@ -12454,28 +13202,44 @@ pub mod sites_client {
             &mut self,
             request: impl tonic::IntoRequest<super::ListSharedRequest>,
         ) -> UnaryCall<'_, super::SiteRecord> {
-            client::unary(&mut self.inner, "/cairn.v1.Sites/ListShared", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Sites/ListShared",
+                request.into_request(),
+            )
         }
         /// Takes a `SharedName`, and returns a `SharedChange`.
         pub fn export_shared(
             &mut self,
             request: impl tonic::IntoRequest<super::SharedRequest>,
         ) -> UnaryCall<'_, super::SiteRecord> {
-            client::unary(&mut self.inner, "/cairn.v1.Sites/ExportShared", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Sites/ExportShared",
+                request.into_request(),
+            )
         }
         /// At a replica. Takes a `SharedChange`, and returns a `SharedOutcome`.
         pub fn import_shared(
             &mut self,
             request: impl tonic::IntoRequest<super::SharedRequest>,
         ) -> UnaryCall<'_, super::SiteRecord> {
-            client::unary(&mut self.inner, "/cairn.v1.Sites/ImportShared", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Sites/ImportShared",
+                request.into_request(),
+            )
         }
         /// At a source. Takes the `SharedState` that the replica has got.
         pub fn mark_shared(
             &mut self,
             request: impl tonic::IntoRequest<super::SharedRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Sites/MarkShared", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Sites/MarkShared",
+                request.into_request(),
+            )
         }
         /// Takes whether the source has suspended the account.
         pub fn follow_suspension(
@@ -12504,29 +13268,38 @@ pub mod sites_client {
             &mut self,
             request: impl tonic::IntoRequest<super::ShowBucketSiteRequest>,
         ) -> UnaryCall<'_, super::SiteRecord> {
-            client::unary(&mut self.inner, "/cairn.v1.Sites/ShowBucketSite", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Sites/ShowBucketSite",
+                request.into_request(),
+            )
         }
         /// Incremental.
         pub fn set_bucket_site(
             &mut self,
             request: impl tonic::IntoRequest<super::SetBucketSiteRequest>,
         ) -> UnaryCall<'_, super::StepResponse> {
-            client::unary(&mut self.inner, "/cairn.v1.Sites/SetBucketSite", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Sites/SetBucketSite",
+                request.into_request(),
+            )
         }
         pub fn unfence(
             &mut self,
             request: impl tonic::IntoRequest<super::UnfenceRequest>,
         ) -> UnaryCall<'_, super::Empty> {
-            client::unary(&mut self.inner, "/cairn.v1.Sites/Unfence", request.into_request())
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Sites/Unfence",
+                request.into_request(),
+            )
         }
     }
 }
 pub mod sites_server {
     use crate::rpc::server::{IncomingCall, MessageLimits, ResponseFuture};
-    use tonic::{
-        body::Body,
-        codegen::{Arc, Context, Poll, Service, http},
-    };
+    use tonic::{body::Body, codegen::{Arc, Context, Poll, Service, http}};
     #[tonic::async_trait]
     pub trait Sites: Send + Sync + 'static {
         /// Returns a `SiteList`.
@@ -12600,7 +13373,10 @@ pub mod sites_server {
     }
     impl SitesServer {
         pub fn new(inner: impl Sites) -> Self {
-            Self { inner: Arc::new(inner), limits: MessageLimits::default() }
+            Self {
+                inner: Arc::new(inner),
+                limits: MessageLimits::default(),
+            }
         }
         /// Limits the size of a request. Default: 4 MiB.
         #[must_use]

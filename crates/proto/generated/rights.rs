@@ -980,6 +980,25 @@ static TABLE: &[(&str, &[Rpc])] = &[
         ],
     ),
     (
+        "Alerts",
+        &[
+            Rpc {
+                name: "ExchangeAlerts",
+                right: Right::Daemon,
+                action: Action::CairnDaemon,
+                effect: Effect::Step,
+                decode: decode::<crate::v1::AlertState>,
+            },
+            Rpc {
+                name: "TestAlerts",
+                right: Right::Cluster,
+                action: Action::CairnTestAlerts,
+                effect: Effect::Status,
+                decode: decode::<crate::v1::Empty>,
+            },
+        ],
+    ),
+    (
         "Upkeep",
         &[
             Rpc {
@@ -1682,6 +1701,7 @@ impl ResourceNames for crate::v1::AccountStepRequest {
     }
 }
 impl ResourceNames for crate::v1::AdmitRequest {}
+impl ResourceNames for crate::v1::AlertState {}
 impl ResourceNames for crate::v1::ChangeMembersRequest {}
 impl ResourceNames for crate::v1::ChangePoliciesRequest {
     fn account(&self) -> Option<&str> {
@@ -2396,8 +2416,8 @@ macro_rules! impl_for_requests_without_extra_checks {
         $crate::v1::AbortUploadRequest {} impl $name for $crate::v1::AcceptReplicaRequest
         {} impl $name for $crate::v1::AccessKeyLoginRequest {} impl $name for
         $crate::v1::AccountRequest {} impl $name for $crate::v1::AccountStepRequest {}
-        impl $name for $crate::v1::AdmitRequest {} impl $name for
-        $crate::v1::ChangeMembersRequest {} impl $name for
+        impl $name for $crate::v1::AdmitRequest {} impl $name for $crate::v1::AlertState
+        {} impl $name for $crate::v1::ChangeMembersRequest {} impl $name for
         $crate::v1::ChangePoliciesRequest {} impl $name for $crate::v1::ChangeSetsRequest
         {} impl $name for $crate::v1::CheckAccessRequest {} impl $name for
         $crate::v1::CheckFilesRequest {} impl $name for $crate::v1::CheckFootersRequest

@@ -354,6 +354,7 @@ impl HeartbeatSender {
                 shortage: state.score.full_reason().map(|shortage| shortage.to_string()),
                 disk,
                 few_inodes: inodes.is_some_and(|inodes| inodes.free < inodes.total / 10),
+                reserve: volume.health().reserve(total),
                 ..Vitals::default()
             };
             // A score of 0 without a reason counts as full. A hang, for example, may have ended since the measurement.

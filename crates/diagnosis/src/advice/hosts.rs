@@ -2,8 +2,8 @@
 
 use super::{Wording, volume_list};
 use crate::{
-    Finding, Kind, Text, finding::text::text, links::host_name,
-    status::released::is_server_stopped, words::format_duration,
+    Finding, Kind, Text, links::host_name, status::released::is_server_stopped,
+    words::format_duration, words::text::text,
 };
 use model::{Administrative, ClusterMap, Liveness, Node, SERVER_STOPPED, Volume};
 use std::collections::{BTreeMap, BTreeSet};

@@ -2,8 +2,8 @@
 
 use super::volume_arguments;
 use crate::{
-    Finding, GoalRequest, Obstacle, Survey, Text, Topic, finding::text::text, goal::goal_flags,
-    words::format_count,
+    Finding, GoalRequest, Obstacle, Survey, Text, Topic, goal::goal_flags, words::format_count,
+    words::text::text,
 };
 use model::{Administrative, Liveness, PolicyName, Volume, VolumeId, trial::is_trial};
 use std::collections::BTreeSet;

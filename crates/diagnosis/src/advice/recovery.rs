@@ -3,8 +3,8 @@
 
 use super::{volume_arguments, volume_list};
 use crate::{
-    Finding, Kind, Survey, Text, Verdict, finding::text::text, goal::goal_flags,
-    words::format_count,
+    Finding, Kind, RecoveryStep, Survey, Text, UnregisteredServer, Verdict, goal::goal_flags,
+    words::format_count, words::text::text,
 };
 use model::{Losses, ReplicationStatus, VolumeId};
 use serde::Serialize;
@@ -66,17 +66,6 @@ pub struct RecoveryProgress {
     pub losses: Losses,
 }
 
-/// A server that has, or may have, volumes which the restored cluster map lacks.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub struct UnregisteredServer {
-    /// Its address.
-    pub address: String,
-    /// The number of those volumes; 0 for a server that does not respond.
-    pub volumes: u32,
-    /// How many of them the server cannot open.
-    pub unopened: u32,
-}
-
 impl UnregisteredServer {
     /// What is wrong, and what to do.
     pub fn text(&self) -> String {
@@ -99,71 +88,6 @@ impl UnregisteredServer {
             format_count(self.volumes.into(), "volume")
         )
     }
-}
-
-/// What an operator does next.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[serde(tag = "step", rename_all = "snake_case")]
-pub enum RecoveryStep {
-    /// Wait until the volumes switch to the restored cluster.
-    Switch {
-        /// The volumes that belong to the old cluster.
-        volumes: Vec<VolumeId>,
-        /// The addresses of its metadata nodes.
-        nodes: Vec<String>,
-    },
-    /// Wait until volumes register that the restored metadata lacks.
-    Register {
-        /// Their servers.
-        servers: Vec<UnregisteredServer>,
-    },
-    /// Wait for the search.
-    Search {
-        /// The volumes that are being searched.
-        volumes: Vec<VolumeId>,
-    },
-    /// Start chunk servers, or mark their volumes out.
-    StartVolumes {
-        /// The volumes that do not respond; empty if no volume is known yet.
-        volumes: Vec<VolumeId>,
-    },
-    /// Mount disks, or mark their volumes out.
-    MarkOut {
-        /// The volumes that their running servers cannot open.
-        volumes: Vec<VolumeId>,
-    },
-    /// Put back the objects that the restored metadata lacks.
-    PutBack,
-    /// Drop the versions whose data is gone.
-    DropLost {
-        /// Whether that gives up unread blobs.
-        force: bool,
-    },
-    /// Finish the recovery. That needs force unless both counts are 0.
-    Finish {
-        /// The unread blobs.
-        unread: u64,
-        /// The unclaimed chunks of containers with object lock.
-        locked: u64,
-    },
-    /// After the recovery: choose between this cluster's data and that of the other site.
-    CheckReplication,
-    /// After the recovery: look at the objects that are still unreadable.
-    ListLost,
-    /// After the recovery: add metadata nodes.
-    AddMembers,
-    /// After the recovery: confirm a restored goal, which rewrites nothing until then.
-    ConfirmGoal {
-        /// The options of `cairn redundancy set`.
-        flags: String,
-    },
-    /// After the recovery: replace dead disks.
-    AddDisks {
-        /// How many volumes the widest policy lacks.
-        lacking: usize,
-    },
-    /// Nothing is left to do.
-    Done,
 }
 
 impl RecoveryProgress {

@@ -3,7 +3,7 @@
 use super::{Impact, Note, Wording, note};
 use crate::{
     Text,
-    finding::text::text,
+    words::text::text,
     words::{format_count, format_duration},
 };
 use model::{

@@ -3,8 +3,8 @@
 use super::{Context, Wording, volume_label, volume_list};
 use crate::{
     Finding, Kind, RebuildProgress, Text, Vacancy, VolumeLabel, VolumeName,
-    finding::text::text,
     status::released::is_server_stopped,
+    words::text::text,
     words::{
         disks::{
             dead_disks_step, discard_step, disk_label, down_step, replace_step,

@@ -10,13 +10,13 @@ use super::{
 };
 use crate::{
     Finding, FullPart, Kind, MAX_ACCOUNT_EVENTS, RecoveryStep, STALL_SECONDS, Text,
-    finding::text::text,
     goal::goal_flags,
     outage::RestoreAdvice,
     rules::{
         copies::cost_of_loss, nodes::shortage, secret::shares_text, writable::unwritable_text,
     },
     status::released::{NO_VOLUMES, is_server_stopped},
+    words::text::text,
     words::{
         disks::disk_label, format_bytes, format_count, format_duration, format_metachunks,
         format_method, format_number, format_silent_node,
@@ -498,7 +498,7 @@ impl Finding {
             }
             Self::GatewayAuditLogFailing { gateway, reason } => Wording::new("audit", format!("gateway {gateway}: {reason}"))
                 .step(audit_log_step("gateway")),
-            Self::KeyExpiring { key, user, seconds } => {
+            Self::KeyExpiring { key, user, seconds, .. } => {
                 let end = match seconds {
                     0 => "has expired".to_owned(),
                     _ => format!("expires in {}", format_duration(*seconds)),

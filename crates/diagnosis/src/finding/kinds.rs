@@ -2,10 +2,10 @@
 //!
 //! The fields in the lists `Findings` and `Warnings` are part of the JSON of `cairn cluster health`.
 
-use super::findings;
+use super::{details::SetOutage, findings};
 use crate::{
     DiskStatus, PolicyUse, RebuildProgress, RecoveryStep, Text, VolumeLabel, VolumeName,
-    WaitingStatus, outage::SetOutage,
+    WaitingStatus,
 };
 use model::{
     AccountName, ContainerName, Failures, Method, NodeId, PartitionId, PauseReason, PolicyName,
@@ -225,7 +225,9 @@ findings! {
     /// A separate gateway cannot write or upload its audit log.
     GatewayAuditLogFailing = "gateway_audit_failing", Warning, Warnings, Step { gateway: String, reason: String }
     /// An access key that is in use expires in `seconds`, or has expired if that is 0.
-    KeyExpiring = "key_expiring", Warning, Warnings, Step { key: String, user: String, seconds: u64 }
+    KeyExpiring = "key_expiring", Warning, Warnings, Step {
+        key: String, user: String, seconds: u64, #[serde(skip)] account: Option<AccountName>
+    }
     /// At the recent rate, the volumes are full in `seconds`.
     FullSoon = "full_soon", Warning, Warnings, Step { seconds: u64 }
     /// Volumes have less than a tenth of their bytes or `inodes` left.

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{
     Finding, Kind, Survey,
-    finding::text::text,
+    words::text::text,
     words::{format_bytes, format_method},
 };
 use model::{

@@ -1,18 +1,9 @@
 //! A replica set that has no majority, while the directory has a leader.
 
-use super::{RestoreAdvice, short_list};
+use super::{RestoreAdvice, SetOutage, short_list};
 use crate::{Finding, status::released::is_silent_member, words::format_count};
 use model::{ClusterMap, MemberReport, NodeId, PartitionId, SetId, SetReport, SetsReport};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// A replica set that has no majority.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SetOutage {
-    /// The partitions that it holds.
-    pub partitions: BTreeSet<PartitionId>,
-    pub(crate) members: BTreeSet<NodeId>,
-    advice: RestoreAdvice,
-}
 
 impl SetOutage {
     /// The sets that have no majority without the `silent` nodes.

@@ -10,13 +10,14 @@ mod tenants;
 mod waits;
 
 use crate::{Finding, Records, Survey};
+use std::collections::BTreeMap;
 
 const SECOND: u64 = 1_000_000;
 const HOUR: u64 = 3600 * SECOND;
 const DAY: u64 = 24 * HOUR;
 
-/// Tenants can cause any number of some findings, which must not bury the others.
-const MAX_OF_A_KIND: usize = 10;
+/// An account can cause any number of some findings, which must not bury those of the others.
+pub const MAX_FINDINGS_PER_ACCOUNT: usize = 3;
 
 pub(super) fn findings(survey: &Survey, records: &Records) -> Vec<Finding> {
     let mut findings = gateways::findings(&survey.nodes);
@@ -27,11 +28,12 @@ pub(super) fn findings(survey: &Survey, records: &Records) -> Vec<Finding> {
     findings.extend(space::full_soon(survey, records.forecast));
     findings.extend(space::filling_volumes(survey));
     findings.extend(survey.nodes.iter().filter_map(space::filling_node_disk));
-    findings.extend(tenants::near_quotas(&records.near_quota).take(MAX_OF_A_KIND));
-    findings.extend(tenants::expiring_keys(&records.keys, survey.time).take(MAX_OF_A_KIND));
-    findings.extend(tenants::failing_lifecycles(&records.jobs).take(MAX_OF_A_KIND));
-    findings.extend(tenants::full_event_queues(&records.jobs).take(MAX_OF_A_KIND));
-    findings.extend(tenants::dropped_events(&records.jobs).take(MAX_OF_A_KIND));
+    findings.extend(within_shares(tenants::near_quotas(&records.near_quota)));
+    findings.extend(within_shares(tenants::expiring_keys(&records.keys, survey.time)));
+    findings.extend(within_shares(tenants::failing_lifecycles(&records.jobs)));
+    findings.extend(within_shares(records.jobs.iter().filter_map(Finding::of_events)));
+    findings.extend(within_shares(tenants::dropped_events(&records.jobs)));
+    findings.extend(tenants::full_event_queues(&records.jobs));
     findings.extend(sites::roles(&records.mirrors, survey.time));
     findings.extend(records.mirrors.iter().filter_map(|it| sites::mirror_trouble(survey, it)));
     findings.extend(records.sources.iter().filter_map(|it| sites::not_compared(survey, it)));
@@ -41,6 +43,16 @@ pub(super) fn findings(survey: &Survey, records: &Records) -> Vec<Finding> {
     findings.extend(waits::failing_repair(survey));
     findings.extend(waits::unfinished_upgrade(survey));
     findings
+}
+
+/// The first findings of each account and kind.
+fn within_shares(findings: impl Iterator<Item = Finding>) -> impl Iterator<Item = Finding> {
+    let mut counts = BTreeMap::new();
+    findings.filter(move |finding| {
+        let count = counts.entry((finding.kind(), finding.account().cloned())).or_insert(0);
+        *count += 1;
+        *count <= MAX_FINDINGS_PER_ACCOUNT
+    })
 }
 
 /// For how many microseconds the longest-running metadata node has run.

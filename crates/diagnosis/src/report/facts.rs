@@ -95,7 +95,6 @@ impl Facts {
             findings
                 .push(Finding::AccountMirrorFailed { account: mirror.account.clone(), problem });
         }
-        findings.extend(records.jobs.iter().filter_map(Finding::of_events));
         findings.extend(early::findings(&self.survey, records));
         findings.extend(Finding::of_sets(&records.sets));
         findings.extend(records.declarations.iter().cloned());

@@ -1,25 +1,7 @@
 //! What the loss of a single server's system disk would cost.
 
-use crate::{Finding, Survey, Verdict, words::format_count};
+use crate::{CopyStatus, Finding, Survey, Verdict, words::format_count};
 use model::{Liveness, Volume};
-use std::time::Duration;
-
-/// The copies of a single server's metadata on its volumes.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CopyStatus {
-    /// Whether the operator has switched the copies off.
-    pub is_off: bool,
-    /// The number of copies that are kept up to date.
-    pub current: u32,
-    /// The number of copies that a start needs to take the metadata over; 0 before the first copy is complete.
-    pub needed: u32,
-    /// The time for which an acknowledged change may be missing from the copies.
-    pub lag: Duration,
-    /// The number of volumes that would be lost together with the metadata.
-    pub volumes_on_system_disk: u32,
-    /// Why changes are not copied to enough disks.
-    pub trouble: Option<String>,
-}
 
 impl CopyStatus {
     /// What the copies and the objects' chunks survive together, unless there is trouble.

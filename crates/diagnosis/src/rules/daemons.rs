@@ -62,10 +62,12 @@ pub(crate) fn service_findings(map: &ClusterMap, nodes: &[NodeStatus]) -> Vec<Fi
         });
     }
     for node in nodes {
-        if let Some(reason) = node.facts.audit_trouble.clone()
-            && let Some(member) = map.node(node.id)
-        {
+        let Some(member) = map.node(node.id) else { continue };
+        if let Some(reason) = node.facts.audit_trouble.clone() {
             findings.push(Finding::AuditLogFailing { node: member.address.clone(), reason });
+        }
+        for reason in node.facts.alert_failures.clone() {
+            findings.push(Finding::AlertsFailing { node: member.address.clone(), reason });
         }
     }
     // A gateway reports to several nodes.

@@ -2,17 +2,6 @@
 
 use crate::words::format_count;
 
-/// What the data disks of a single server hold of its secret.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ShareStatus {
-    /// The working disks that have a share.
-    pub disks: u32,
-    /// The number of disks that give the secret together.
-    pub needed: u32,
-    /// Why shares cannot be read or written.
-    pub trouble: Option<String>,
-}
-
 /// One sentence from the fields of [`crate::Finding::SecretShares`].
 pub(crate) fn shares_text(disks: u32, needed: u32) -> String {
     let holders = format_count(disks.into(), "data disk");

@@ -2,29 +2,16 @@
 
 use super::unwritable_reason;
 use crate::{
-    Survey, Text,
-    finding::text::text,
-    leaders,
+    PolicyUse, Survey, Text, leaders,
+    words::text::text,
     words::{format_bytes, format_count},
 };
 use model::{
-    AccountName, Administrative, ClusterMap, ContainerName, Goals, PolicyName, Quota, Usage,
-    VolumeId, text::shell_word,
+    Administrative, ClusterMap, Goals, PolicyName, Quota, Usage, VolumeId, text::shell_word,
 };
 
 /// The most buckets that a problem names for one policy.
 pub const MAX_NAMED_BUCKETS: usize = 5;
-
-/// A bucket that has a storage policy of its own.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct PolicyUse {
-    /// The policy.
-    pub policy: PolicyName,
-    /// The bucket's account.
-    pub account: AccountName,
-    /// The bucket.
-    pub bucket: ContainerName,
-}
 
 /// Why uploads with a policy fail, if they do. Follows a goal that replaces the policy, and its policy for small objects.
 pub fn unwritable_policy(map: &ClusterMap, goals: &Goals, name: &PolicyName) -> Option<String> {

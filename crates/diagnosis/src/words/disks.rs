@@ -1,7 +1,7 @@
 //! The words for a volume's disk, and the steps that replace it.
 
 use super::volume_name::{Vacancy, VolumeLabel, VolumeName};
-use crate::{Text, finding::text::text};
+use crate::{Text, words::text::text};
 use model::{
     VolumeId,
     absence::{directory_step, mount_point, new_disk_step},

@@ -82,6 +82,9 @@ pub struct Vitals {
     /// Whether less than a tenth of its inodes is free.
     #[serde(skip)]
     pub few_inodes: bool,
+    /// The bytes that its server leaves free; 0 if they are not known.
+    #[serde(skip)]
+    pub reserve: u64,
 }
 
 /// The progress of a volume's scrub.

@@ -81,7 +81,7 @@ impl Watcher {
         let cluster = Cluster::of(client);
         let mut survey = cluster.survey_of(local.map).await?;
         cluster.confirm_links(&mut survey).await;
-        if !self.records.unread.is_empty() || self.is_due(self.records_read_at, RECORDS_INTERVAL) {
+        if self.is_due(self.records_read_at, RECORDS_INTERVAL) {
             self.records_read_at = self.surveyed_at;
             records::update(client, &survey, Scope::All, &mut self.records).await;
         }

@@ -18,7 +18,7 @@ convert_infallible!(EmptyPath <=> v1::EmptyPath { path, identity, has_new_disk, 
 convert_infallible!(Absence <=> v1::Absence { unopened_paths, empty_path: optional });
 
 convert_infallible!(Vitals <=> v1::Vitals {
-    latency_micros, slow, clock_ahead_seconds, trouble, shortage, disk, few_inodes,
+    latency_micros, slow, clock_ahead_seconds, trouble, shortage, disk, few_inodes, reserve,
     scrub: optional,
     absence: optional,
 });

@@ -1,6 +1,6 @@
 //! Disks that are about to be full. Those that are full have problems of their own.
 
-use crate::{Finding, NodeStatus, Survey, health::is_target, space::default_reserve};
+use crate::{Finding, NodeStatus, Survey, health::is_target};
 use model::{Capacity, SpaceForecast, Volume};
 
 const NOTICE_SECONDS: u64 = 7 * 86_400;
@@ -31,11 +31,11 @@ pub(super) fn filling_volumes(survey: &Survey) -> impl Iterator<Item = Finding> 
 }
 
 fn has_little_room(survey: &Survey, volume: &Volume) -> bool {
-    let room = volume.free.saturating_sub(default_reserve(volume));
+    let room = volume.free.saturating_sub(volume.vitals.reserve);
     let tenth = volume.capacity / 10;
     let holds_much = survey.load(volume.id).bytes >= tenth;
     room < tenth
-        && is_mostly_used(volume.free, volume.capacity)
+        && is_mostly_used(room, volume.capacity.saturating_sub(volume.vitals.reserve))
         && (holds_much || room < LITTLE_ROOM)
 }
 

@@ -46,6 +46,7 @@ pub(super) fn expiring_keys(keys: &[AccessKey], time: u64) -> impl Iterator<Item
             key: key.id.to_string(),
             user: key.user.to_string(),
             seconds: expires.saturating_sub(now),
+            account: key.user.account().cloned(),
         })
     })
 }

@@ -46,6 +46,7 @@ fn volume() -> v1::Volume {
             trouble: Some("read failed".into()),
             shortage: Some("inodes".into()),
             few_inodes: true,
+            reserve: 12,
             disk: Some("sdb".into()),
             absence: Some(v1::Absence {
                 empty_path: Some(v1::EmptyPath {

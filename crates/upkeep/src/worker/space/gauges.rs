@@ -13,7 +13,7 @@ const ROWS: u32 = 100;
 /// Interval between checks whether this node has become the leader.
 const LEADER_INTERVAL: Duration = Duration::from_secs(2);
 
-const MIN_INTERVAL: Duration = Duration::from_secs(5);
+const MIN_INTERVAL: Duration = Duration::from_secs(15);
 const MAX_INTERVAL: Duration = Duration::from_secs(600);
 
 /// The next update waits this multiple of the last update's duration, within the two limits above.

@@ -132,8 +132,13 @@ impl Ranking {
             account.buckets += 1;
             account.sizes += bucket.sizes;
             let is_near = bucket.sizes.is_near_quota(bucket.quota_bytes, bucket.quota_objects);
-            if is_near && self.near_quota.buckets.len() < self.limit {
-                self.near_quota.buckets.push(bucket.clone());
+            let listed = &mut self.near_quota.buckets;
+            let of_account = listed.iter().filter(|it| it.account == bucket.account);
+            if is_near
+                && listed.len() < self.limit
+                && of_account.count() < diagnosis::MAX_FINDINGS_PER_ACCOUNT
+            {
+                listed.push(bucket.clone());
             }
             self.buckets.push(bucket);
         }
