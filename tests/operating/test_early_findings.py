@@ -179,21 +179,29 @@ def test_quotas_of_bytes_and_objects(tmp_path):
         follow(store, "near_quota", values={"SIZE": "1GiB", "NUMBER": "100"})
 
 
+@pytest.mark.needs("mounts")
 def test_early_warnings_hold_up_no_restart(tmp_path):
-    with SetCluster(binary(), tmp_path, 1) as cluster:
+    with tmpfs(tmp_path / "log", "size=64k") as disk, SetCluster(binary(), tmp_path, 1) as cluster:
+        def free_space_and_write():
+            filler.unlink()
+            cluster.root.cli("bucket", "unset", "full", "--quota")
+            tenant.ok("PUT", "/audited/again")
+
         def has_warnings():
             steps = json.loads(cluster.root.run("status", "--json").stdout)["steps"]
             return {"near_quota", "gateway_audit_failing"} <= {step["kind"] for step in steps}
 
         cluster.root.cli("object", "put", "--create-bucket", "full", "one", "-", "--timeout", "50s", data=b"x" * 1000)
         cluster.root.cli("bucket", "set", "full", "--quota", "1000", "--timeout", "50s")
-        gateway = cluster.start("gateway", ANY_PORT, "--admin-listen", ANY_PORT, "--audit-file", "/dev/full")
+        (filler := disk / "filler").write_bytes(bytes(64 << 10))
+        gateway = cluster.start("gateway", ANY_PORT, "--admin-listen", ANY_PORT, "--audit-file", f"{disk}/audit.jsonl")
         tenant = cluster.tenant("acme")
         tenant.s3_url = gateway.ready()["s3"]
         tenant.ok("PUT", "/audited")
         wait_until("both warnings are shown", has_warnings, pause=0.3)
         cluster.root.cli("cluster", "status", "--wait", "2m")
         cluster.root.cli("cluster", "health", "--may-stop", cluster.sets[0][0].address, "--wait", "2m")
+        follow(cluster.root, "gateway_audit_failing", by_hand=free_space_and_write, says="is logged again")
 
 
 @pytest.mark.needs("mounts")
@@ -226,6 +234,26 @@ def test_disks_that_fill_up(tmp_path):
             fill(meta, 305 * MIB)
             assert_only_warns(store, "node_disk_filling")
             follow(store, "node_disk_filling", by_hand=(meta / "filler").unlink, says="free some space")
+
+
+@pytest.mark.long
+@pytest.mark.needs("mounts")
+def test_a_store_that_is_full_within_a_week(tmp_path):
+    with tmpfs(tmp_path / "data", "size=600m") as disk:
+        volumes = [disk / f"v{number}" for number in range(6)]
+        for volume in volumes:
+            volume.mkdir()
+        with Store("--volume", ",".join(map(str, volumes))) as store:
+            put(store, "films", "long", 260 * MIB)
+            history = Path(store.data, "meta/space-history.json")
+            wait_until("the first sample is saved", history.exists)
+            store.stop()
+            sample = json.loads(history.read_text())[0]
+            history.write_text(json.dumps([sample | {"time": sample["time"] - 86_400 * 10**6, "used": 0}]))
+            store.start()
+            assert_only_warns(store, "full_soon")
+            follow(store, "full_soon", says="delete objects",
+                   by_hand=lambda: store.cairn("object", "delete", "films", "long"))
 
 
 def test_a_drain_without_a_target(tmp_path):

@@ -28,6 +28,7 @@ import store
 from isolated import killed_afterwards, main, pack_servers
 from store import Answers, content, expect_answers, expect_highest_level, unpack
 
+from support.advice import follow
 from support.build import PREVIOUS_LEVEL
 from support.daemon import ANY_PORT, Daemon
 from support.http import Http
@@ -196,7 +197,8 @@ def check(binary: str, archive: str) -> None:
             expect(cluster.level() == PREVIOUS_LEVEL, "the cluster is not at the level of the previous release")
             cluster.start_gateway()
             expect_contents(before, cluster, "opened")
-            upgrade(cluster)
+            follow(cluster, "upgrade_unfinished")
+            expect_highest_level(cluster)
             cluster.nodes[0].kill()
             expect_contents(before, cluster, "upgraded, on the node that was rebuilt and the one that was behind")
             expect_to_work(cluster, before["level"])

@@ -155,7 +155,7 @@ SUITES = {
     "memory": [Step("python faults/memory/main.py", "python root curl")],
     "activity": full_size("operating/test_activity_bounds.py operating/test_trace.py"),
     "alerts": full_size("operating/test_alerts.py"),
-    "steps": full_size("operating/test_steps.py"),
+    "steps": full_size("operating/test_steps.py operating/test_early_findings.py"),
     "space": full_size("operating/test_space.py"),
     "api": [Step(f"{PYTHON} released/api.py", "git", dict)],
     "s3-tests": [Step("python s3/ceph/ceph_tests.py", "python git openssl", in_memory=True)],
