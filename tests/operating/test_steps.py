@@ -3,12 +3,13 @@
 import os
 import shutil
 import signal
+import subprocess
 from datetime import timedelta
 from pathlib import Path
 
 import pytest
 
-from support.advice import follow
+from support.advice import document, follow, paste, printed_steps
 from support.alerts import Receiver
 from support.build import binary
 from support.clocks import wrong_clock
@@ -191,3 +192,57 @@ def test_a_webhook_that_does_not_keep_up():
             s3.delete_objects(Bucket=bucket, Delete={"Objects": markers, "Quiet": True})
         follow(store, "events_behind", by_hand=lambda: setattr(inbox, "delay_seconds", 0),
                says="check that its webhook keeps up")
+
+
+def slow_disk(tmp_path, directory):
+    """The variables of a daemon whose syncs below `directory` are slow, and the file whose removal ends that."""
+    source = Path(__file__).parent.parent / "faults/network/slow_disk.c"
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", tmp_path / "slow_disk.so", source], check=True)
+    return {"LD_PRELOAD": str(tmp_path / "slow_disk.so"), "SLOW_DIRECTORY": str(directory)}, Path(f"{directory}.slow")
+
+
+@pytest.mark.long
+@pytest.mark.needs("cc")
+def test_a_metadata_node_with_a_slow_disk(tmp_path):
+    with SetCluster(binary(), tmp_path, 1) as cluster:
+        def write_until_reported():
+            tenant.ok("PUT", "/busy/o", b"data")
+            return b"syncs_slow" in cluster.root.run("status", "--json").stdout
+
+        def replace_disk():
+            flag.unlink()
+            wait_until("the syncs are fast again", lambda: not write_until_reported(), pause=0.5)
+
+        node, tenant = cluster.sets[0][-1], cluster.tenant("acme")
+        variables, flag = slow_disk(tmp_path, node.data)
+        node.daemon.environment = node.daemon.environment | variables
+        cluster.restart([node])
+        tenant.ok("PUT", "/busy")
+        flag.touch()
+        wait_until("the slow syncs are reported", write_until_reported, pause=0.5)
+        follow(cluster.root, "syncs_slow", by_hand=replace_disk, says="check the disk")
+
+
+@pytest.mark.long
+@pytest.mark.needs("cc")
+def test_a_volume_that_is_slow_for_ten_minutes(tmp_path):
+    disks = [tmp_path / f"v{number}" for number in range(7)]
+    for disk in disks:
+        disk.mkdir()
+    store = new_store("--default-policy", "EC42", disks=disks)
+    variables, flag = slow_disk(tmp_path, disks[-1])
+    store.environment |= variables
+    with store:
+        def write_until_reported():
+            put(store, "film")
+            return any(step["kind"] == "slow_volume" for step in document(store, "status")["steps"])
+
+        def drain_and_remove():
+            for kind in ("slow_volume", "volume_empty"):
+                paste(store, printed_steps(store, [kind])[0]["commands"][0])
+            list_disks(store, disks[:-1])
+            restart(store)
+
+        flag.touch()
+        wait_until("the volume is reported", write_until_reported, pause=3, seconds=900)
+        follow(store, "slow_volume", by_hand=drain_and_remove, says="empties it", choose=None)

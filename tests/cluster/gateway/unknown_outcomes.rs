@@ -40,7 +40,7 @@ fn timed_out_commit_is_reported_as_unknown() {
         eventually("the gateway responds", RESPONSE_TIMEOUT, || connection.try_read_response());
     let body = String::from_utf8(response.body).unwrap();
     assert!(
-        response.status == 503 && body.contains("not known whether"),
+        response.status == 503 && body.contains("may have been made"),
         "{}: {body}",
         response.status
     );

@@ -1,7 +1,8 @@
 //! The findings about volumes and workers that follow from the censuses and the workers' reports.
 
 use crate::{
-    Finding, Kind, List, Room, Survey, VolumeName, WorkerHealth, health::is_target, successor,
+    Finding, Kind, List, Room, Survey, VolumeName, WorkerHealth, health::is_target,
+    status::released::is_server_stopped, successor,
 };
 use model::{Administrative, Class, Liveness, Volume};
 use std::collections::BTreeMap;
@@ -117,7 +118,9 @@ impl Survey {
         if (out || is_draining) && !is_replaced && self.can_spare(volume.id) && self.is_exact() {
             let name = self.name_of(volume);
             let is_gone = out && volume.liveness == Liveness::Down;
-            let has_disk_to_pull = !name.shares_disk && !volume.is_unlisted();
+            // A server that was shut down after the removal may never return.
+            let is_stopped = is_server_stopped(volume.trouble.as_deref());
+            let has_disk_to_pull = !name.shares_disk && !volume.is_unlisted() && !is_stopped;
             let needs_successor =
                 name.vacancy.is_some() && self.needed_disks(volume.class()).is_some();
             let has_step = !is_gone || has_disk_to_pull || needs_successor;

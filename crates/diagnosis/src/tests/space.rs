@@ -16,6 +16,7 @@ fn sample_after(map: &mut ClusterMap, bytes: u64, day: u64, repairs: u64) -> Spa
 #[test]
 fn the_forecast_extrapolates_growth_up_to_the_reserve() {
     let mut map = map();
+    map.volumes.iter_mut().for_each(|volume| volume.vitals.reserve = 4 * GIB);
     let samples = [0, 1].map(|day| sample_after(&mut map, 4 * GIB, day, 0));
     let text =
         "At the rate of the last 1d 0h (24.0 GiB a day), the store is full in about 125 days.";

@@ -124,6 +124,8 @@ fn the_texts_of_the_previous_release_are_recognized_with_any_name() {
                 | Suspended
                 | Overloaded
                 | TooManyTransfers
+                | VolumesStayDown
+                | SetStaysDown
         );
         assert_eq!(sent_by_0_5(error), is_needed.then_some(cause));
     }

@@ -54,7 +54,7 @@ fn cause_in_0_5(error: &Error) -> Option<ErrorCause> {
         (Unavailable, Subject::Volume) if ends("for uploads: see `cairn cluster status`") => {
             ErrorCause::VolumesStayDown
         }
-        (Unavailable, _) if ends("stopped responding: see `cairn member list`") => {
+        (Unavailable, Subject::Request) if ends("stopped responding: see `cairn member list`") => {
             ErrorCause::SetStaysDown
         }
         (Unavailable, _) if begins("this chunk server has too many") => {

@@ -1,4 +1,4 @@
-//! The next steps of findings that need a wrong clock, a slow disk or much time.
+//! The next steps of findings that need a wrong clock or a full disk.
 
 use super::steps::{SECOND, follow, keep_one_copy, put, report};
 use diagnosis::State;
@@ -8,7 +8,6 @@ use simulation::{
     machine::Machine,
     script::{ScriptedCluster, Setup},
 };
-use std::time::Duration;
 
 const MINUTE_MICROS: i64 = 60_000_000;
 
@@ -18,10 +17,6 @@ fn machine<'a>(cluster: &'a ScriptedCluster, name: &str) -> &'a Machine {
 
 fn keep_two_copies(config: &mut meta::Config) {
     config.default_policy = "TWOCOPIES".parse().unwrap();
-}
-
-fn with_latency(max_latency: Duration) -> DiskFaults {
-    DiskFaults { max_latency, ..DiskFaults::default() }
 }
 
 #[test]
@@ -67,41 +62,6 @@ fn space_is_made_on_a_full_volume() {
         disk.set_faults(DiskFaults { free: Some(0), ..DiskFaults::default() });
         let make_space = async || disk.set_faults(DiskFaults::default());
         follow(&cluster, "volume_full", "add disks or delete objects", make_space).await;
-    });
-}
-
-#[test]
-fn a_slow_metadata_disk_is_replaced() {
-    Setup { metas: 3, volumes: &[1], configure: keep_one_copy }.play(|cluster| async move {
-        let disk = machine(&cluster, "meta-2").device();
-        disk.set_faults(with_latency(SECOND));
-        for round in 0..30 {
-            put(&cluster.client, round..round + 1).await;
-            cluster.advance(SECOND).await;
-        }
-        let replace = async || {
-            disk.set_faults(DiskFaults::default());
-            put(&cluster.client, 30..32).await;
-        };
-        follow(&cluster, "syncs_slow", "check the disk of meta-2", replace).await;
-    });
-}
-
-#[test]
-fn a_slow_volume_is_mended() {
-    Setup { metas: 1, volumes: &[1, 1], configure: keep_two_copies }.play(|cluster| async move {
-        let (fast, slow) = (machine(&cluster, "chunk-0"), machine(&cluster, "chunk-1"));
-        fast.device().set_faults(with_latency(Duration::from_millis(2)));
-        slow.device().set_faults(with_latency(Duration::from_millis(500)));
-        for round in 0..11 {
-            put(&cluster.client, round..round + 1).await;
-            cluster.advance(60 * SECOND).await;
-        }
-        let mend = async || {
-            slow.device().set_faults(DiskFaults::default());
-            put(&cluster.client, 11..30).await;
-        };
-        follow(&cluster, "slow_volume", "check ", mend).await;
     });
 }
 
