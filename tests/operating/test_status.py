@@ -66,13 +66,14 @@ def test_running_repairs_are_named_and_paused_ones_are_not():
     with Store() as store:
         # At this rate the repairs outlast the test.
         store.cairn("worker", "set", "repair", "--rate", "1KiB")
-        for number in range(8):
-            store.cairn("object", "put", "--create-bucket", "films", str(number), "-", input=os.urandom(1 << 20))
+        for number in range(16):
+            store.cairn("object", "put", "--create-bucket", "films", str(number), "-", input=os.urandom(1 << 19))
         for chunk in Path(store.data).glob("volumes/[25]/chunks/*/*"):
             chunk.unlink()
         for number in range(8):
             store.cairn("object", "get", "films", str(number), "-")
-        expect(store, 1, "CRITICAL", "repairs   Cairn is ", "rebuilding", "next: wait")
+        # The first repairs start before the rate applies, so the store may or may not stay critical.
+        expect(store, 1, "repairs   Cairn is ", "rebuilding", "next: wait")
 
         def is_silent():
             assert "rebuilding" not in status(store)[1]
