@@ -52,6 +52,15 @@ def assert_swift_refuses_public_acls(user):
         user.s3.head_bucket(Bucket="public")
 
 
+def test_public_acls_are_allowed_only_once_acls_are_enabled(store, main):
+    allow = ["bucket", "set", bucket := main.bucket(), "-a", "main", "--public-acls", "allow"]
+    assert b"delete-bucket-ownership-controls" in store.cairn(*allow, code=1)
+    assert_private(main, bucket)
+    main.s3.delete_bucket_ownership_controls(Bucket=bucket)
+    store.cairn(*allow)
+    assert b"public ACLs allow" in store.cairn("bucket", "show", bucket, "-a", "main")
+
+
 def test_every_way_creates_a_private_bucket(store, main):
     names = create_at_gateway(main)
     browser = ConsoleSession(store, main.name, "by-console", main.password)

@@ -72,7 +72,8 @@ impl<'a> BucketAccess<'a> {
     ) -> Result<Self> {
         let container = client.show_container(account, name).await?;
         let mut settings = BucketSettings::default();
-        for kind in [DocumentKind::Acl, DocumentKind::Policy, DocumentKind::PublicAccess] {
+        use DocumentKind::{Acl, Ownership, Policy, PublicAccess};
+        for kind in [Acl, Ownership, Policy, PublicAccess] {
             let stored = client.document(account, name, kind).await?;
             let is_readable = settings.load(kind, stored.as_ref().map(|(_, bytes)| &bytes[..]));
             ensure!(
@@ -85,6 +86,12 @@ impl<'a> BucketAccess<'a> {
 
     /// Blocks or allows public ACLs, and keeps the other flags of the public access block.
     pub async fn block_acls(&self, is_blocked: bool) -> Result<()> {
+        ensure!(
+            is_blocked || self.settings.uses_acls(),
+            "bucket {} has ACLs disabled: first enable them with aws s3api \
+             delete-bucket-ownership-controls",
+            self.container.name
+        );
         let block = self.settings.public_access_block().with_acls_blocked(is_blocked);
         self.store(DocumentKind::PublicAccess, block.map(S3BucketConfig::PublicAccess)).await
     }
