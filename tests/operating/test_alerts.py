@@ -38,7 +38,8 @@ def test_no_error_and_no_help_quotes_a_url(tmp_path):
         for code, text in [run(*start, "--alert-url", url), run(*start, CAIRN_HEARTBEAT_URL=url)]:
             assert code == 2 and "-url is not a valid URL" in text and SECRET not in text, text
     url = f"https://hooks.test/{SECRET}"
-    for settings in [f"[alerts]\nurl = {url}", f'[alerts]\nuri = "{url}"', f'[server]\nalert_url = "{url}"']:
+    for settings in [f"[alerts]\nurl = {url}", f'[alerts]\nuri = "{url}"', f'[server]\nalert_url = "{url}"',
+                     f'\nalerts = "{url}"']:
         (tmp_path / "cairn.toml").write_text(settings)
         code, text = run(*start, "--config", tmp_path / "cairn.toml")
         assert code == 2 and "line 2" in text and SECRET not in text, text

@@ -13,6 +13,7 @@ use super::{
     oidc::OidcSection,
     policy::{self, PolicySection},
     s3::S3Section,
+    variables::unquoted,
     vault::VaultSection,
 };
 use crate::failure::usage;
@@ -58,10 +59,15 @@ impl SettingsFile {
     /// Parses settings. An error includes `path`, the line and the key.
     pub fn parse(text: &str, path: &Path) -> anyhow::Result<Self> {
         toml::from_str(text).map_err(|error| {
-            // The TOML parser's message quotes the line, which may hold a secret.
+            // The TOML parser's message quotes the line and the value, which may hold a secret.
             let reason = match error.span().and_then(|span| text.get(..span.start)) {
                 Some(before) if text.lines().any(may_have_secrets) => {
-                    format!("line {}: {}", before.split('\n').count(), error.message())
+                    let quoted = error.span().and_then(|span| unquoted(text.get(span)?));
+                    let message = match quoted.filter(|value| !value.is_empty()) {
+                        Some(value) => error.message().replace(value, "…"),
+                        None => error.message().to_owned(),
+                    };
+                    format!("line {}: {message}", before.split('\n').count())
                 }
                 _ => error.to_string(),
             };
