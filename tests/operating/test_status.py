@@ -106,6 +106,7 @@ def test_lost_disks_are_named_with_the_remedy(tmp_path):
         for path in disks.paths[1:3]:
             disks.unmount(path)
         expect(store, 1, "CRITICAL", "Some objects cannot be read")
+        assert b"health      CRITICAL" in store.cairn("cluster", "status")
 
         def mount_all():
             for path in disks.paths[:3]:

@@ -87,6 +87,8 @@ def check_commands(store: TemporaryServer, status: dict[str, Any]) -> None:
     assert (cluster["healthy"], set(cluster["problem_kinds"])) == (not problems, problems), cluster["problems"]
     checked = run(store, "cluster", "status", "--check")
     assert checked.returncode == bool(problems), checked
+    words = {"healthy": "healthy", "attention": "working, but", "degraded": "DEGRADED", "critical": "CRITICAL"}
+    assert f"\nhealth      {words[status['state']]}" in checked.stdout, checked
     assert next_step(checked.stdout.partition("\n")[0]) == next_step(status["verdict"]), checked
 
 

@@ -193,7 +193,15 @@ impl Report {
 
     /// Whether repairs are queued, and nothing keeps them from running.
     pub(super) fn is_rebuilding(&self) -> bool {
-        self.has(Kind::RepairsWaiting) && self.can_repair()
+        let (mut waiting, mut lost) = (0, 0);
+        for problem in &self.problems {
+            match problem {
+                Finding::RepairsWaiting { metachunks } => waiting += metachunks,
+                Finding::ObjectsLost { metachunks } => lost += metachunks,
+                _ => {}
+            }
+        }
+        waiting > lost && self.can_repair()
     }
 
     /// Whether nothing keeps repairs from running.

@@ -9,7 +9,7 @@ use crate::{
 };
 use client::{Client, admin::NodeId};
 use diagnosis::{
-    Finding, Kind, Leaders, WaitingStatus, daemon_findings, leaders,
+    Finding, Kind, Leaders, State, WaitingStatus, daemon_findings, leaders,
     outage::{BELOW_FLOOR_ADVICE, SetOutage},
     problem_lines, problem_text,
 };
@@ -216,7 +216,8 @@ async fn run_action(command: ClusterCommand, output: Output) -> anyhow::Result<E
     if !output.json && verdict.is_none() {
         verdict = Some(health::quick_verdict(&client, options).await);
     }
-    output.show(&status, |it| format!("{}\n\n{}", verdict.unwrap_or_default(), it.text()))?;
+    let (verdict, state) = verdict.unwrap_or_default();
+    output.show(&status, |it| format!("{verdict}\n\n{}", it.text(state)))?;
     Ok(if must_be_healthy && !status.healthy { Exit::Failure } else { Exit::Ok })
 }
 
@@ -343,17 +344,22 @@ impl StatusOutput {
         }
     }
 
-    fn text(&self) -> String {
+    /// `state` is that of the whole report, if it could be made.
+    fn text(&self, state: Option<State>) -> String {
+        let health = match (self.healthy, state) {
+            (false, Some(State::Critical)) => "CRITICAL: see the problems below".to_owned(),
+            (false, _) => "DEGRADED: see the problems below".to_owned(),
+            (true, _) if !self.slow_hosts.is_empty() => {
+                "working, but slow: see the slow hosts below".to_owned()
+            }
+            (true, None | Some(State::Healthy)) => "healthy".to_owned(),
+            (true, Some(state)) => format!("{}: see `cairn cluster health`", state.text()),
+        };
         let VolumeCounts { up, down, locked, draining, out } = self.volumes;
         let mut text = format!(
-            "cluster     {}\nhealth      {}\npolicy      {} (the default)\nvolumes     {up} up, {down} down\
+            "cluster     {}\nhealth      {health}\npolicy      {} (the default)\nvolumes     {up} up, {down} down\
              {}{}{}\nspace       {} free of {} ({})\nqueues      {}, {}\nrepaired    {}\n",
             self.cluster,
-            match (self.healthy, self.slow_hosts.is_empty()) {
-                (true, true) => "healthy",
-                (true, false) => "working, but slow: see the slow hosts below",
-                (false, _) => "DEGRADED: see the problems below",
-            },
             self.default_policy,
             optional_count(locked, "locked"),
             optional_count(draining, "draining"),

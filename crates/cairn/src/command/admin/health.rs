@@ -367,24 +367,25 @@ async fn lost_remedy(cluster: &Cluster) -> String {
         .to_owned()
 }
 
-/// The verdict for `cairn cluster status`. It starts a new census only in a small cluster, where that is cheap.
-pub async fn quick_verdict(client: &Client, options: &str) -> String {
+/// The verdict and the state for `cairn cluster status`. It starts a new census only in a small cluster, where that is
+/// cheap.
+pub async fn quick_verdict(client: &Client, options: &str) -> (String, Option<State>) {
     let collected = async {
         client.until(Instant::now() + VERDICT_TIMEOUT).cluster().map().await?;
         collect(client, Census::NewIfCheap(VERDICT_CENSUS_WAIT)).await
     };
     let collected = match collected.await {
         Ok(collected) => collected,
-        Err(error) => return unknown_verdict(&error),
+        Err(error) => return (unknown_verdict(&error), None),
     };
     let report = Report::new(&collected.facts, options);
     let is_current = collected.has_new_census && report.health.counted;
     // No scan can finish during an outage.
     let has_outage = report.problems.iter().any(|it| it.kind() == Kind::SetWithoutMajority);
     if is_current || has_outage {
-        return report.advice.verdict;
+        return (report.advice.verdict, Some(report.state));
     }
-    format!("{} {FROM_LAST_CENSUS}", report.advice.verdict)
+    (format!("{} {FROM_LAST_CENSUS}", report.advice.verdict), Some(report.state))
 }
 
 fn unknown_verdict(error: &Error) -> String {
