@@ -218,7 +218,11 @@ def test_disks_that_fill_up(tmp_path):
                 os.posix_fallocate(filler.fileno(), 0, shutil.disk_usage(directory).free - leaving)
 
         with store:
+            # The volumes share the disk's reserve too.
+            fill(disk, 140 * MIB)
+            wait_until("the filler is seen", lambda: store.json("cluster", "status")["free"] < 150 * MIB, pause=0.3)
             assert_healthy(store)
+            (disk / "filler").unlink()
             fill(disk, 95 * MIB)
             assert_only_warns(store, "volumes_filling")
             follow(store, "volumes_filling", by_hand=(disk / "filler").unlink, says="add disks or delete objects",
@@ -243,10 +247,11 @@ def test_a_store_that_is_full_within_a_week(tmp_path):
         volumes = [disk / f"v{number}" for number in range(6)]
         for volume in volumes:
             volume.mkdir()
-        with Store("--volume", ",".join(map(str, volumes))) as store:
+        with Store("--volume", ",".join(map(str, volumes)), "--delete-grace", "1s") as store:
             put(store, "films", "long", 260 * MIB)
             history = Path(store.data, "meta/space-history.json")
             wait_until("the first sample is saved", history.exists)
+            assert_healthy(store)
             store.stop()
             sample = json.loads(history.read_text())[0]
             history.write_text(json.dumps([sample | {"time": sample["time"] - 86_400 * 10**6, "used": 0}]))

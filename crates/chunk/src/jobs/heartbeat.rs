@@ -167,6 +167,8 @@ struct RegistrationState {
     file_system_space: Option<DiskSpace>,
     /// The volume's share of that space.
     space: Option<DiskSpace>,
+    /// Its share of the bytes that stay free there.
+    reserve: u64,
     registered: bool,
     /// The location in the last registration that was sent.
     location: Option<Location>,
@@ -308,6 +310,7 @@ impl HeartbeatSender {
                     Some(DiskSpace { total: total / sharers, free: free / sharers, ..measured });
                 publish_space(volume, if has_share { state.space() } else { DiskSpace::default() });
                 let health = volume.health();
+                state.reserve = health.reserve(total) / sharers;
                 let inputs = ScoreInputs {
                     space: measured,
                     reserve: health.reserve(total),
@@ -354,7 +357,7 @@ impl HeartbeatSender {
                 shortage: state.score.full_reason().map(|shortage| shortage.to_string()),
                 disk,
                 few_inodes: inodes.is_some_and(|inodes| inodes.free < inodes.total / 10),
-                reserve: volume.health().reserve(total),
+                reserve: state.reserve,
                 ..Vitals::default()
             };
             // A score of 0 without a reason counts as full. A hang, for example, may have ended since the measurement.
