@@ -1,7 +1,10 @@
 """A target gets an object's new name before it loses the old one."""
 
+import re
+
 import pytest
 
+from support.advice import run
 from support.data import content
 from support.sites import BUCKET
 from support.waiting import eventually
@@ -48,3 +51,46 @@ def test_an_old_name_stays_while_its_new_name_fails_and_other_deletions_go_on(si
     a.catch_up()
     renamed = {"a": "last", "log.1": "log", "log.2": "log.1", "z": "first"}
     assert contents(b) == {new: objects[old] for new, old in renamed.items()}
+
+
+def test_swapped_objects_are_kept_within_the_quota_and_named_by_the_promotion(sites):
+    a, b = sites
+    a.cairn("bucket", "set", BUCKET, "--versioning", "off")
+    objects = {name: content(name, LARGE) for name in ("blue", "green", "red", "white")}
+    for name, data in objects.items():
+        a.put(name, data)
+    b.accept()
+    a.replication("start", "--to", "mirror")
+    a.catch_up()
+
+    def swap(first, second):
+        """B takes the new `first`, and lacks the key for the new `second`."""
+        a.cairn("worker", "set", "replication", "--pause", "1h")
+        a.admin.s3.copy_object(Bucket=BUCKET, Key="swap", CopySource=f"{BUCKET}/{first}",
+                               ServerSideEncryption="aws:kms", SSEKMSKeyId="missing")
+        for old, new in (second, first), ("swap", second):
+            a.admin.s3.rename_object(Bucket=BUCKET, Key=new, RenameSource=old)
+        a.cairn("worker", "set", "replication", "--resume")
+
+    def is_replaced():
+        assert b.admin.read(BUCKET, "blue") == objects["green"]
+
+    def is_counted():
+        assert [row["bytes"] for row in b.rows("bucket", "list", "-a", ".cairn") if "kept-" in row["name"]] == [LARGE]
+
+    def is_refused():
+        failures = a.cairn("replication", "status", BUCKET, "--names").decode()
+        assert re.search("red .*cannot keep it aside: .*quota", failures), failures
+
+    a.cairn("kms", "create", f"{a.admin.account}:missing")
+    swap("blue", "green")
+    eventually(is_replaced, 60)
+    eventually(is_counted, 60)
+    b.cairn("bucket", "set", BUCKET, "--quota", "1000")
+    swap("red", "white")
+    eventually(is_refused, 60)
+    assert b.admin.read(BUCKET, "red") == objects["red"]
+
+    promoted = run(b, "replication", "promote", BUCKET)
+    [store] = re.findall(r"`cairn object list (kept-\S+)", promoted.stderr)
+    assert b.cairn("object", "get", store, "blue", "-", "-a", ".cairn") == objects["blue"]

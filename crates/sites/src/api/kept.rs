@@ -17,14 +17,20 @@ const CONCURRENT_LINKS: usize = 16;
 impl SessionCall<'_> {
     /// Keeps the current versions of names aside.
     pub async fn keep(&self, status: &ReplicaStatus, names: Vec<ObjectName>) -> Result<Reply> {
-        self.require_site()?;
         if names.len() > MAX_STEP_NAMES {
             return Err(ReplicaError::rejected("the request has too many names"));
         }
         let access = ClusterAccess::of_gateway(&self.call.gateway);
         let kept = KeptObjects::of(access.client(), status)?;
         // Only these names fail then. The source would take a rejected call for one that this release lacks.
-        let created = kept.create_store().await.map_err(|error| ReplicaError::from(error).0);
+        let prepare = async {
+            // An operator has accepted the mirror of an account. That of a bucket may be a tenant's.
+            if account_of(self.call).is_none() {
+                kept.check_quotas().await?;
+            }
+            kept.create_store().await
+        };
+        let created = prepare.await.map_err(|error| ReplicaError::from(error).0);
         let mut links = Vec::new();
         for name in names {
             let link = async {
@@ -53,7 +59,6 @@ impl SessionCall<'_> {
         status: &ReplicaStatus,
         unsent: Option<Vec<Fingerprint>>,
     ) -> Result<Reply> {
-        self.require_site()?;
         let access = ClusterAccess::of_gateway(&self.call.gateway);
         let kept = KeptObjects::of(access.client(), status)?;
         let state = match (kept.state().await, unsent) {
@@ -65,13 +70,5 @@ impl SessionCall<'_> {
             tracing::warn!(%error, "cannot delete the objects that a replica has kept aside");
             Kept::Objects
         })))
-    }
-
-    /// No quota counts the kept objects, so only a mirror that an operator has accepted gets any.
-    fn require_site(&self) -> Result<()> {
-        match account_of(self.call) {
-            Some(_) => Ok(()),
-            None => Err(ReplicaError::rejected("only the mirror of an account keeps objects")),
-        }
     }
 }

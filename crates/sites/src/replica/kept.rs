@@ -1,11 +1,13 @@
-//! The objects that an account's replica keeps aside, because they may have moved to a name that has not arrived.
+//! The objects that a replica keeps aside, because they may have moved to a name that has not arrived.
 //!
 //! The source decides which are kept, and for how long (`bucket/mirror/moves.rs`).
 
 use super::store;
 use client::{AccountName, Client, ContainerName, Error, ErrorKind, Which, admin::SYSTEM_ACCOUNT};
 use futures::TryStreamExt;
-use model::{AccountNumber, Lock, ObjectEntry, ReplicaStatus};
+use model::{
+    AccountNumber, ContainerEntry, Lock, ObjectEntry, Quota, QuotaScope, ReplicaStatus, Usage,
+};
 use replication::wire::{Fingerprint, Kept};
 
 /// Maximum number of objects that one call deletes.
@@ -38,6 +40,24 @@ impl<'a> KeptObjects<'a> {
         let prefix = format!("{}{}-", store_prefix(&replica.account), replica.identity.accepted);
         let store = store::name(&prefix, (&replica.account, &replica.container))?;
         Ok(Self { client, replica, store })
+    }
+
+    /// Kept objects do not count as usage, so they get an allowance of their own, as large as the quotas.
+    pub async fn check_quotas(&self) -> Result<(), Error> {
+        let ReplicaStatus { account, container, .. } = self.replica;
+        let stores = store::list(self.client, store_prefix(account)).await?;
+        let usage = |store: &ContainerEntry| Usage { bytes: store.bytes, objects: store.objects };
+        let of_bucket = stores.iter().find(|store| store.name == self.store).map(usage);
+        let of_account = stores.iter().map(usage).fold(Usage::default(), |sum, one| sum + one);
+        let properties = self.client.show_account(account).await?.properties;
+        if let Some(quota) = Quota::of(&properties, Quota::ACCOUNT_PROPERTIES) {
+            quota.check(QuotaScope::Account(account.clone()), Usage::default(), of_account)?;
+        }
+        if let Some(quota) = self.client.show_container(account, container).await?.limits() {
+            let scope = QuotaScope::Bucket(container.clone());
+            quota.check(scope, Usage::default(), of_bucket.unwrap_or_default())?;
+        }
+        Ok(())
     }
 
     /// Must precede [`Self::keep`].

@@ -108,17 +108,20 @@ impl AccountView {
                 lines.push(text.to_owned());
             }
         }
-        for store in &self.kept {
-            let bucket = model::text::shell_word(store.as_str());
-            lines.push(format!(
-                "objects that may have moved to names that have not arrived are kept: \
-                 `cairn object list {bucket} -a {SYSTEM_ACCOUNT} --versions`"
-            ));
-        }
+        lines.extend(self.kept.iter().map(kept_objects_text));
         let mut text: String = lines.iter().map(|line| printable(line) + "\n").collect();
         if self.steps.is_empty() && !self.buckets.is_empty() {
             text = text + "\n" + &StatusView::table(&self.buckets);
         }
         text
     }
+}
+
+/// Names a bucket of the system account in which a replica keeps objects aside.
+pub fn kept_objects_text(store: &ContainerName) -> String {
+    let bucket = model::text::shell_word(store.as_str());
+    format!(
+        "objects that may have moved to names that have not arrived are kept: \
+         `cairn object list {bucket} -a {SYSTEM_ACCOUNT} --versions`"
+    )
 }

@@ -132,6 +132,18 @@ pub async fn promote(bucket: &Bucket, is_drill: bool) -> Result<()> {
         for note in health.loss_of(&bucket.name).into_iter().chain(health.notes()) {
             bucket.output.note(&printable(&format!("note: {note}")));
         }
+        for store in sites::kept::buckets(&bucket.client, &bucket.account).await? {
+            bucket.output.note(&printable(&format!(
+                "note: {}",
+                super::account_view::kept_objects_text(&store)
+            )));
+        }
+    } else if container.versioning == model::Versioning::OFF {
+        bucket.output.note(&format!(
+            "note: objects that were being moved may be kept in the account {}: if you miss one, ask an \
+             operator",
+            model::SYSTEM_ACCOUNT
+        ));
     }
     // A replica is fenced once its source is deleted.
     if role.fenced && container.objects > 0 {

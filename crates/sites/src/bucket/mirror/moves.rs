@@ -1,4 +1,4 @@
-//! An account's replica loses no object while a queued name of the account may have the same data.
+//! A replica loses no object while a queued name of its mirror may have the same data.
 //!
 //! Such an object may have moved: by a copy and a deletion, to another bucket, or in a swap, which has no safe order. So
 //! the replica keeps it aside (`replica/kept.rs`) before its old name is sent, and until no queued name has its data.
@@ -8,7 +8,7 @@ use super::{
     unsent_data::{self, UnsentObject},
 };
 use crate::bucket::target::{JobError, SendError};
-use model::{ObjectName, ReplicationStatus, sites::account_remote};
+use model::{ObjectName, ReplicationStatus};
 use replication::{
     Entry,
     wire::{Fingerprint, Kept},
@@ -30,7 +30,7 @@ impl ReplicaWriter<'_> {
         removed: Vec<Entry>,
         failures: &mut Failures,
     ) -> Result<(), JobError> {
-        if removed.is_empty() || !self.is_of_account() {
+        if removed.is_empty() {
             return Ok(());
         }
         let names = Vec::from_iter(removed.iter().map(|entry| entry.name.clone()));
@@ -58,9 +58,6 @@ impl ReplicaWriter<'_> {
 
     /// Has the replica delete the kept objects that it needs no longer, if that is due. Returns whether more are left.
     pub async fn release_kept(self, status: &ReplicationStatus) -> Result<bool, JobError> {
-        if !self.is_of_account() {
-            return Ok(false);
-        }
         let tuning = self.source.tuning();
         // A turn with an empty queue ends soon.
         let pause = if status.behind_since.is_none() { tuning.poll } else { tuning.max_retry };
@@ -83,10 +80,6 @@ impl ReplicaWriter<'_> {
         }
         *self.moves.last_answer.lock() = Some((kept, Instant::now()));
         Ok(kept == Kept::Surplus)
-    }
-
-    fn is_of_account(self) -> bool {
-        account_remote(&self.source.status.rule.remote).is_some()
     }
 }
 

@@ -1,4 +1,4 @@
-//! Finds the data that an account's buckets have under names that are still queued.
+//! Finds the data that a mirror's buckets have under names that are still queued.
 
 use crate::bucket::target::Source;
 use client::{Error, admin::Replication};
@@ -32,7 +32,7 @@ pub struct UnsentObject {
     pub data: Fingerprint,
 }
 
-/// The unsent objects of the account; `None` if there may be others than it can read.
+/// The unsent objects of the account, or of the bucket if that is mirrored alone; `None` if there may be others than it can read.
 ///
 /// If the caller is about to remove the objects of `removed` names, a long queue of their own bucket is no obstacle: an
 /// object gets its new name no later than it loses the old one, and the queue is in order of time.
@@ -68,6 +68,12 @@ async fn read_account(
 /// The buckets with queued names; `None` if there are too many, or if a bucket has unsent objects that are not queued.
 async fn buckets_behind(source: &Source) -> Result<Option<Vec<ReplicationStatus>>, Error> {
     let Source { client, account, status: own, .. } = source;
+    let is_uncompared =
+        |it: &ReplicationStatus| it.comparison.as_ref().is_some_and(|running| running.initial);
+    if account_remote(&own.rule.remote).is_none() {
+        let status = client.replication(account, &source.container).status().await?;
+        return Ok(status.filter(|it| !is_uncompared(it)).map(|it| vec![it]));
+    }
     let buckets: Vec<ContainerEntry> =
         client.list_containers(account).entries().try_collect().await?;
     let filter = (buckets.len() <= FEW_BUCKETS).then_some(account);
@@ -80,8 +86,6 @@ async fn buckets_behind(source: &Source) -> Result<Option<Vec<ReplicationStatus>
         let has_rule = sources.binary_search_by(|it| it.container.cmp(&bucket.name)).is_ok();
         !has_rule && bucket.created.is_some_and(|created| created > new_since)
     };
-    let is_uncompared =
-        |it: &ReplicationStatus| it.comparison.as_ref().is_some_and(|running| running.initial);
     if buckets.iter().any(awaits_rule) || sources.iter().any(is_uncompared) {
         return Ok(None);
     }
