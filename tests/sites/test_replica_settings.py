@@ -191,3 +191,13 @@ def test_an_existing_bucket_that_becomes_a_replica_publishes_no_blocked_object(s
     a.mirror_to(b)
     with raises_s3_error(403):
         b.anonymous.read(BUCKET, "once public")
+
+
+def test_a_replica_at_a_restored_site_fences_its_source_too(sites):
+    a, b = sites
+    b.back_up()
+    b.restore()
+    a.mirror_to(b)
+    b.replication("promote")
+    a.put("unsent")
+    eventually(lambda: is_fenced(a), 90)

@@ -19,8 +19,8 @@ pub struct Peer {
     pub container: Hash,
     /// The generation of its cluster, which rises with each restore.
     pub generation: u64,
-    /// For a replica, the log index at which it became one; otherwise 0. To its source, a replica shows a hash of its
-    /// site's master key in the highest 24 bits.
+    /// For a replica, the log index at which it became one; otherwise 0. To its source, a replica mixes a hash of its
+    /// site's master key into the highest 24 bits.
     pub accepted: u64,
 }
 
@@ -33,10 +33,11 @@ impl Peer {
     /// The identity that a replica shows to its source, with a hash of its site's master key.
     #[doc(hidden)]
     pub fn with_key_mark(self, [a, b, c]: [u8; 3]) -> Self {
-        Self { accepted: self.accepted | u64::from_be_bytes([a, b, c, 0, 0, 0, 0, 0]), ..self }
+        Self { accepted: self.accepted ^ u64::from_be_bytes([a, b, c, 0, 0, 0, 0, 0]), ..self }
     }
 
-    /// The identity as the replica has stored it.
+    /// The part of an identity that no key's mark changes. After a restore, a log index has the highest bits too, so
+    /// only two such parts can be compared.
     #[doc(hidden)]
     pub fn without_key_mark(self) -> Self {
         Self { accepted: self.accepted & (u64::MAX >> 24), ..self }

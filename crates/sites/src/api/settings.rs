@@ -33,8 +33,9 @@ pub async fn with_key_mark(gateway: &Gateway, replica: Peer) -> Result<Peer> {
 /// Whether the bucket was the `replica` of this `source`, and was promoted for more than a drill.
 pub async fn replaced(bucket: &Replication, source: Peer, replica: Peer) -> Result<Reply> {
     Ok(Reply::Replaced(bucket.site().await?.promotion.is_some_and(|promotion| {
+        let promoted = Peer::new(replica.container, replica.generation, promotion.accepted);
         promotion.source == Some(source.container)
-            && promotion.accepted == replica.without_key_mark().accepted
+            && promoted.without_key_mark() == replica.without_key_mark()
             && !promotion.is_drill
     })))
 }

@@ -162,7 +162,8 @@ impl BucketState {
     pub fn is_mirrored_to(&self, target: &Self) -> bool {
         let peer = self.source.as_ref().and_then(|status| status.peer);
         let peer = peer.map(model::Peer::without_key_mark);
-        target.replica.as_ref().is_some_and(|replica| peer == Some(replica.identity))
+        let replica = target.replica.as_ref().map(|replica| replica.identity.without_key_mark());
+        replica.is_some() && peer == replica
     }
 
     /// Whether this is a source with nothing left to send, compare or expire.

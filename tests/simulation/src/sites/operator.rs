@@ -187,9 +187,11 @@ impl Operator {
             return Ok(());
         }
         let query = ChangesQuery { failed: true, limit: 1, ..ChangesQuery::default() };
-        let (failed, status) =
-            (self.replication(source).changes(&query).await, self.state(source).source);
-        Err(format!("timed out waiting for {goal}: failed {failed:?}, {status:?}").into())
+        let failed = self.replication(source).changes(&query).await;
+        let BucketState { source: status, entries, .. } = self.state(source);
+        let replica = self.state(source.other()).replica;
+        let state = format!("failed {failed:?}, {status:?}, {replica:?}, {entries:?}");
+        Err(format!("timed out waiting for {goal}: {state}").into())
     }
 
     /// Waits for a site to start, and creates its user, access key and bucket. Without `versioning`, an account
