@@ -240,6 +240,7 @@ class Life:
         self.store.start()
 
 
+@pytest.mark.long
 @pytest.mark.needs("mounts", "faketime")
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("seed", SEEDS)

@@ -155,6 +155,7 @@ SUITES = {
     "memory": [Step("python faults/memory/main.py", "python root curl")],
     "activity": full_size("operating/test_activity_bounds.py operating/test_trace.py"),
     "alerts": full_size("operating/test_alerts.py"),
+    "life": full_size("operating/test_server_life.py"),
     "steps": full_size("operating/test_steps.py operating/test_early_findings.py"),
     "space": full_size("operating/test_space.py"),
     "api": [Step(f"{PYTHON} released/api.py", "git", dict)],

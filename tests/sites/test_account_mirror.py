@@ -18,7 +18,7 @@ from accounts import ACCOUNT, add_remote, at, catch_up, is_rejected, replication
 from support.advice import follow
 from support.data import content
 from support.store import MIB, Store, raises_s3_error
-from support.waiting import eventually, eventually_true, wait_until
+from support.waiting import eventually, wait_until
 
 FULL = bool(os.environ.get("CAIRN_TEST_FULL"))
 
@@ -376,19 +376,6 @@ def test_a_bucket_that_the_fence_has_passed_over_is_fenced_later(mirrored):
     eventually(takes_no_writes, 60)
     replication(a, "unfence", "--all")
     soon(lambda: admin.s3.put_object(Bucket="apart", Key="x"))
-
-
-@pytest.mark.long
-def test_a_bucket_that_a_switch_has_passed_over_is_fenced_later(mirrored):
-    a, _, admin = mirrored
-    replication(a, "switch")
-    a.cairn("worker", "set", "replication", "--pause", "1h")
-    # With the secret, the property passes the check of a new bucket, as a request does that began before the switch.
-    a.cairn("bucket", "create", "late", "-a", ACCOUNT, "--property", "cairn-new-replica=true",
-            "--secret-file", f"{a.data}/secret")
-    eventually_true(lambda: admin.send("PUT", "/late/x", b"").status == 200)
-    a.cairn("worker", "set", "replication", "--resume")
-    eventually_true(lambda: admin.send("PUT", "/late/x", b"").status == 409, seconds=60)
 
 
 @pytest.mark.long

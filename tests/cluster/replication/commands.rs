@@ -1,7 +1,7 @@
 //! `cairn replication`, and replication in `cairn apply` and the health check.
 
-use super::Site;
-use crate::harness::Scene;
+use super::{Site, TIMEOUT};
+use crate::harness::{Scene, eventually, names};
 
 #[test]
 fn a_failover_and_failback_lose_unsent_changes_only_on_request() {
@@ -69,4 +69,37 @@ fn mistakes_have_remedies_and_can_be_corrected() {
     site.wait_until_complete("main");
     assert_eq!(site.run("replication stop main --json").json()["role"], "none");
     assert!(site.get("backup", "object").is_some() && site.get("used", "other").is_some());
+}
+
+#[test]
+fn a_bucket_that_a_switch_has_passed_over_is_fenced_later() {
+    let scene = Scene::new();
+    let (a, b) = Site::pair(&scene);
+    let key_file = scene.path("sites.toml").display().to_string();
+    a.run("account create acme").ok();
+    a.run("bucket create data -a acme").ok();
+    let add_remote = |site: &Site, other: &Site| {
+        let url = &other.s3_url;
+        site.run(&format!("remote add other {url} --key-file {key_file} --new-key -a acme")).ok();
+    };
+    add_remote(&b, &a);
+    b.run("replication accept --all --from other -a acme").ok();
+    add_remote(&a, &b);
+    a.run("replication start --all --to other -a acme").ok();
+    a.run("replication status --all --wait 90s -a acme").ok();
+    a.run("replication switch -a acme").ok();
+    a.run("worker set replication --pause 1h").ok();
+
+    // With the secret, the property passes the check of a new bucket, as a request does that began before the switch.
+    let secret = transport::Secret::read(&scene.path("a/secret")).unwrap();
+    let builder = client::Client::builder().seed(&a.address).access_key(secret.access_key());
+    let daemon = builder.connector(secret.connector()).build().unwrap();
+    let (account, (_, bucket, object)) = ("acme".parse().unwrap(), names("late", "x"));
+    let create = daemon.create_container(&account, &bucket);
+    scene.run(create.property(s3::settings::mirror::NEW_REPLICA, "true")).unwrap();
+    let put = || scene.run(a.client.put_object(&account, &bucket, &object, Vec::new()));
+    put().unwrap();
+    a.run("worker set replication --resume").ok();
+    let refusal = eventually("the bucket is fenced", TIMEOUT, || put().err());
+    assert_eq!(refusal.kind(), client::ErrorKind::Conflict, "{refusal}");
 }
