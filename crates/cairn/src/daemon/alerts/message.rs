@@ -2,7 +2,7 @@
 
 use super::{changes::Conditions, outbox::Alert};
 use crate::output::{printable, time::rfc3339};
-use diagnosis::{Finding, Kind, Report, Severity, State, Verdict};
+use diagnosis::{Finding, Kind, Report, Severity, State, Step, Verdict};
 use serde_json::{Value, json};
 use std::{cmp::Reverse, collections::BTreeSet};
 
@@ -54,19 +54,27 @@ pub fn change(report: &Report, host: &str, now: u64) -> Alert {
         lines.extend(task.step.iter().map(|step| format!("  next: {step}")));
     }
     let mut body = body(host, report.state.text(), &lines, now);
-    let mut findings = report.steps();
-    findings.retain(|finding| finding.severity > Severity::Note);
-    findings.sort_by_key(|finding| Reverse(finding.severity));
-    findings.truncate(MAX_FINDINGS);
     body["state"] = json!(report.state);
     body["next"] = json!(report.next);
-    body["findings"] = json!(findings);
+    body["findings"] = json!(most_important(report.steps()));
     let priority = match report.state {
         State::Healthy | State::Attention => 3,
         State::Degraded => 4,
         State::Critical => 5,
     };
     Alert { conditions: conditions(report).all, body: body.to_string(), priority }
+}
+
+/// The worst come first, but many findings of one kind displace no other kind.
+fn most_important(mut findings: Vec<Step>) -> Vec<Step> {
+    findings.retain(|finding| finding.severity > Severity::Note);
+    findings.sort_by_key(|finding| Reverse(finding.severity));
+    let mut kinds = BTreeSet::new();
+    let (firsts, others): (Vec<_>, Vec<_>) =
+        findings.into_iter().partition(|finding| kinds.insert(finding.kind));
+    let mut chosen = Vec::from_iter(firsts.into_iter().chain(others).take(MAX_FINDINGS));
+    chosen.sort_by_key(|finding| Reverse(finding.severity));
+    chosen
 }
 
 pub fn test(host: &str, now: u64) -> Alert {
@@ -112,6 +120,20 @@ fn shortened(mut text: String, max_bytes: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn many_findings_of_one_kind_displace_no_other() {
+        let step = |kind: Kind| Step {
+            kind,
+            severity: kind.severity(),
+            text: String::new(),
+            step: None,
+            commands: Vec::new(),
+        };
+        let kinds = [vec![Kind::VolumeFull; 24], vec![Kind::NearQuota]].concat();
+        let chosen = most_important(kinds.into_iter().map(step).collect());
+        assert_eq!((chosen.len(), chosen.last()), (MAX_FINDINGS, Some(&step(Kind::NearQuota))));
+    }
 
     #[test]
     fn names_stay_text_and_fit_every_receiver() {
