@@ -15,6 +15,11 @@ from support.temporary import TemporaryServer
 
 pytest_plugins = ["support.loopback"]
 
+# With these variables, pytest computes the whole difference of two objects' bytes, which takes minutes. That happens
+# also in an attempt that `eventually` would repeat.
+for variable in "CI", "BUILD_NUMBER":
+    os.environ.pop(variable, None)
+
 # A failed assertion in these helpers then shows its values.
 pytest.register_assert_rewrite("support.console", "support.people", "support.sites", "support.webhooks")
 
