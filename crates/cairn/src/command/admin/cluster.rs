@@ -352,7 +352,8 @@ impl StatusOutput {
             (true, _) if !self.slow_hosts.is_empty() => {
                 "working, but slow: see the slow hosts below".to_owned()
             }
-            (true, None | Some(State::Healthy)) => "healthy".to_owned(),
+            (true, None) => "unknown: see `cairn cluster health`".to_owned(),
+            (true, Some(State::Healthy)) => "healthy".to_owned(),
             (true, Some(state)) => format!("{}: see `cairn cluster health`", state.text()),
         };
         let VolumeCounts { up, down, locked, draining, out } = self.volumes;
