@@ -132,11 +132,16 @@ pub async fn promote(bucket: &Bucket, is_drill: bool) -> Result<()> {
         for note in health.loss_of(&bucket.name).into_iter().chain(health.notes()) {
             bucket.output.note(&printable(&format!("note: {note}")));
         }
-        for store in sites::kept::buckets(&bucket.client, &bucket.account).await? {
-            bucket.output.note(&printable(&format!(
-                "note: {}",
-                super::account_view::kept_objects_text(&store)
-            )));
+        // The promotion has succeeded, and the notes below must not be lost.
+        let notes = match sites::kept::buckets(&bucket.client, &bucket.account).await {
+            Ok(stores) => stores.iter().map(super::account_view::kept_objects_text).collect(),
+            Err(error) => vec![format!(
+                "cannot tell whether objects that were being moved are kept in the account {}: {error}",
+                model::SYSTEM_ACCOUNT
+            )],
+        };
+        for note in notes {
+            bucket.output.note(&printable(&format!("note: {note}")));
         }
     } else if container.versioning == model::Versioning::OFF {
         bucket.output.note(&format!(
