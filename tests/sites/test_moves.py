@@ -99,3 +99,25 @@ def test_an_object_is_kept_if_only_a_comparison_finds_its_rename(mirrored):
     replication(a, "start", "--all", "--to", "other")
     wait_for_names(at(b, admin), ["blue", "green", "small", "unrelated"])
     assert kept(b, replication(b, "status", "--all")) == {"large": OBJECTS["large"]}
+
+
+@pytest.mark.long
+def test_an_object_is_kept_if_it_moves_again_far_behind_in_the_queue(mirrored):
+    a, b, admin = mirrored
+    a.cairn("worker", "set", "replication", "--pause", "1h")
+    admin.s3.copy_object(Bucket="old", Key="step", CopySource="old/large")
+    admin.s3.delete_object(Bucket="old", Key="large")
+    for number in range(1100):
+        admin.s3.put_object(Bucket="old", Key=f"other/{number}", Body=b"")
+    # B lacks the key, so the last name never arrives.
+    a.cairn("kms", "create", f"{ACCOUNT}:missing")
+    admin.s3.copy_object(Bucket="old", Key="last", CopySource="old/step",
+                         ServerSideEncryption="aws:kms", SSEKMSKeyId="missing")
+    admin.s3.delete_object(Bucket="old", Key="step")
+    a.cairn("worker", "set", "replication", "--resume")
+
+    def is_deleted():
+        assert "large" not in at(b, admin).keys("old")
+
+    eventually(is_deleted, 60)
+    assert kept(b, replication(b, "status", "--all")) == {"large": OBJECTS["large"]}

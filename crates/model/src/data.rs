@@ -17,6 +17,7 @@ pub(crate) mod replica;
 pub(crate) mod replication;
 pub(crate) mod revision;
 pub(crate) mod small;
+pub(crate) mod superseded;
 pub(crate) mod timeline;
 pub(crate) mod upload;
 pub(crate) mod writer;

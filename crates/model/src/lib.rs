@@ -97,6 +97,7 @@ pub use data::revision::{
     VersionId, Which,
 };
 pub use data::small::{MAX_SMALL_BYTES, PACKS_ACCOUNT, PACKS_CONTAINER, SmallBytes, SmallPlace};
+pub use data::superseded::{Fingerprint, Superseded};
 pub use data::timeline::{MAX_TURNS, Recency, Timeline, Turn, TurnKind};
 pub use data::upload::{Assembly, MAX_PARTS, Part, PartsPage, Upload, UploadsPage, UploadsQuery};
 pub use data::writer::{AuthoredEntry, Authorship, VersionEdit, Writer, WriterKind};

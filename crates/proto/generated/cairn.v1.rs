@@ -12586,6 +12586,19 @@ pub struct ReplicationStatus {
     pub fenced: bool,
     #[prost(string, repeated, tag = "31")]
     pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The fields of `model::Superseded`.
+    #[prost(uint64, tag = "32")]
+    pub superseded_count: u64,
+    #[prost(message, repeated, tag = "33")]
+    pub superseded_latest: ::prost::alloc::vec::Vec<Fingerprint>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Fingerprint {
+    #[prost(uint64, tag = "1")]
+    pub size: u64,
+    /// 16 bytes
+    #[prost(bytes = "vec", optional, tag = "2")]
+    pub md5: ::core::option::Option<::prost::alloc::vec::Vec<u8>>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ShowReplicationRequest {

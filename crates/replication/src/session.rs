@@ -4,12 +4,13 @@ use crate::{
     change::{Change, Data, Encoding, OpenUpload, PartInfo},
     entry::{Cipher, Entry, Page},
     error::{Error, ErrorKind, Result},
-    wire::{self, BATCH_BYTES, Call, Fingerprint, Kept, MAX_BATCH, Open, Reply, Request},
+    wire::{self, BATCH_BYTES, Call, Kept, MAX_BATCH, Open, Reply, Request},
 };
 use boxed::boxed;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use http::Method;
+use model::Fingerprint;
 use model::{
     Checkpoints, Hash, JobId, LostCursor, ObjectName, Peer, Timeline, Version, VersionPosition,
 };

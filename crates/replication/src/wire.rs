@@ -6,6 +6,7 @@ use crate::{
     entry::{Entry, Page},
     error::{Error, ErrorKind, Result},
 };
+use model::Fingerprint;
 use model::{
     Checkpoints, ContainerLock, Hash, JobId, LostCursor, ObjectName, Peer, Timeline, UploadId,
     Version, VersionPosition, Versioning, sites::SourceSettings,
@@ -55,22 +56,6 @@ impl DataRange {
             offset: self.offset + index * bytes,
             length: bytes.min(self.length - index * bytes),
         })
-    }
-}
-
-/// What an object has in common with its copies, also with those that have other parts or another key.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Fingerprint {
-    /// The size of the plaintext, in bytes.
-    pub size: u64,
-    /// The MD5 of the plaintext, if known.
-    pub md5: Option<[u8; 16]>,
-}
-
-impl Fingerprint {
-    /// Whether the two objects may have the same data.
-    pub fn may_equal(self, other: Self) -> bool {
-        self.size == other.size && self.md5.zip(other.md5).is_none_or(|(own, other)| own == other)
     }
 }
 

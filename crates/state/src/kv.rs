@@ -227,6 +227,8 @@ kinds! {
     ShareLinkExpiry = 0xAB,
     /// The earlier notification configurations of a container's queued events.
     FormerRules = 0xAC,
+    /// The data that a source's queued names have lost.
+    Superseded = 0xAD,
 }
 
 /// A type that is stored as the value of a key.

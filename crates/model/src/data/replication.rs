@@ -5,7 +5,7 @@
 
 use crate::{
     AccountName, BlobId, Checkpoints, ContainerLock, ContainerName, JobId, ObjectName, Peer,
-    Version, VersionPosition, Versioning,
+    Superseded, Version, VersionPosition, Versioning,
 };
 use serde::{Deserialize, Serialize};
 
@@ -425,6 +425,9 @@ pub struct ReplicationStatus {
     pub fenced: bool,
     /// The settings that the replica could not take over.
     pub warnings: Vec<String>,
+    /// The data that queued names have lost.
+    #[serde(skip)]
+    pub superseded: Superseded,
 }
 
 impl ReplicationStatus {
@@ -462,6 +465,7 @@ impl ReplicationStatus {
             data_check: None,
             fenced: false,
             warnings: Vec::new(),
+            superseded: Superseded::default(),
         }
     }
 

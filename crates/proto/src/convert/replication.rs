@@ -2,6 +2,7 @@
 
 use super::{
     missing,
+    object::md5_from,
     replica::peer_from,
     unknown, versioning_from, versioning_to,
     wire::{decode, encode},
@@ -12,9 +13,9 @@ use crate::v1::{
     set_replication_request::{Action, Resume},
 };
 use model::{
-    Change, ChangeOutcome, ComparedRange, Comparison, Error, FailureReason, JobId, PauseReason,
-    ReplicationAction, ReplicationFailure, ReplicationMode, ReplicationRule, ReplicationState,
-    ReplicationStatus, ReplicationStep,
+    Change, ChangeOutcome, ComparedRange, Comparison, Error, FailureReason, Fingerprint, JobId,
+    PauseReason, ReplicationAction, ReplicationFailure, ReplicationMode, ReplicationRule,
+    ReplicationState, ReplicationStatus, ReplicationStep,
 };
 
 /// Decodes the index of a variant.
@@ -206,6 +207,8 @@ impl TryFrom<v1::ReplicationStatus> for ReplicationStatus {
             worker_paused,
             fenced,
             warnings,
+            superseded_count,
+            superseded_latest,
         } = m;
         let rule = rule.ok_or_else(|| missing("rule"))?.into();
         let mut status = Self::new(account.parse()?, container.parse()?, rule);
@@ -227,6 +230,10 @@ impl TryFrom<v1::ReplicationStatus> for ReplicationStatus {
         status.worker_paused = worker_paused;
         status.fenced = fenced;
         status.warnings = warnings;
+        status.superseded.count = superseded_count;
+        for v1::Fingerprint { size, md5 } in superseded_latest {
+            status.superseded.latest.push(Fingerprint { size, md5: md5_from(md5)? });
+        }
         status.queued = queued;
         status.failed = failed;
         status.behind_since = behind_since;
@@ -248,6 +255,8 @@ impl TryFrom<v1::ReplicationStatus> for ReplicationStatus {
 
 impl From<ReplicationStatus> for v1::ReplicationStatus {
     fn from(s: ReplicationStatus) -> Self {
+        let fingerprint =
+            |Fingerprint { size, md5 }| v1::Fingerprint { size, md5: md5.map(Vec::from) };
         Self {
             account: s.account.to_string(),
             container: s.container.to_string(),
@@ -274,6 +283,8 @@ impl From<ReplicationStatus> for v1::ReplicationStatus {
             worker_paused: s.worker_paused,
             fenced: s.fenced,
             warnings: s.warnings,
+            superseded_count: s.superseded.count,
+            superseded_latest: s.superseded.latest.into_iter().map(fingerprint).collect(),
             queued: s.queued,
             failed: s.failed,
             behind_since: s.behind_since,

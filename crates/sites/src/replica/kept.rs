@@ -6,9 +6,10 @@ use super::store;
 use client::{AccountName, Client, ContainerName, Error, ErrorKind, Which, admin::SYSTEM_ACCOUNT};
 use futures::TryStreamExt;
 use model::{
-    AccountNumber, ContainerEntry, Lock, ObjectEntry, Quota, QuotaScope, ReplicaStatus, Usage,
+    AccountNumber, ContainerEntry, Fingerprint, Lock, ObjectEntry, Quota, QuotaScope,
+    ReplicaStatus, Usage,
 };
-use replication::wire::{Fingerprint, Kept};
+use replication::wire::Kept;
 
 /// Maximum number of objects that one call deletes.
 const MAX_RELEASED: usize = 1000;

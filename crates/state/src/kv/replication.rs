@@ -6,6 +6,7 @@ pub(crate) mod queue;
 pub(crate) mod renames;
 pub(crate) mod replica;
 pub(crate) mod source;
+pub(crate) mod superseded;
 
 use super::{admin::recovery, containers::container::ContainerRecord, get};
 use crate::Fatal;

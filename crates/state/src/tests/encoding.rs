@@ -344,6 +344,7 @@ fn decode_as_every_record(key: &[u8], value: &[u8]) {
     let _ = kv::decode::<kv::replication::source::SourceRecord>(key, value);
     let _ = kv::decode::<kv::replication::queue::Queue>(key, value);
     let _ = kv::decode::<kv::replication::queue::ChangePointer>(key, value);
+    let _ = kv::decode::<model::Superseded>(key, value);
     let _ = kv::decode::<kv::replication::replica::ReplicaRecord>(key, value);
     let _ = kv::decode::<kv::admin::suspension::SuspensionRecord>(key, value);
     let _ = kv::decode::<kv::admin::access_key::DeletedKey>(key, value);

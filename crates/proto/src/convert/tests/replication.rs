@@ -90,6 +90,8 @@ fn status() -> v1::ReplicationStatus {
         worker_paused: true,
         fenced: true,
         warnings: vec!["warning".into()],
+        superseded_count: 25,
+        superseded_latest: vec![v1::Fingerprint { size: 26, md5: Some(vec![27; 16]) }],
     }
 }
 

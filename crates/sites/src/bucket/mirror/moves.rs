@@ -8,11 +8,8 @@ use super::{
     unsent_data::{self, UnsentObject},
 };
 use crate::bucket::target::{JobError, SendError};
-use model::{ObjectName, ReplicationStatus};
-use replication::{
-    Entry,
-    wire::{Fingerprint, Kept},
-};
+use model::{Fingerprint, ObjectName, ReplicationStatus};
+use replication::{Entry, wire::Kept};
 use tokio::{sync::RwLock, time::Instant};
 
 /// What a session knows of the objects that its replica keeps.
@@ -33,8 +30,7 @@ impl ReplicaWriter<'_> {
         if removed.is_empty() {
             return Ok(());
         }
-        let names = Vec::from_iter(removed.iter().map(|entry| entry.name.clone()));
-        let unsent = unsent_data::read(self.source, &names).await;
+        let unsent = unsent_data::read(self.source).await;
         let mut moved: Vec<ObjectName> = Vec::new();
         for entry in removed {
             if unsent.as_ref().is_none_or(|unsent| may_have_moved(&entry, unsent)) {
@@ -73,7 +69,7 @@ impl ReplicaWriter<'_> {
         let _no_keeping = self.moves.exclusion.write().await;
         let mut kept = self.session.release(None).await?;
         if kept != Kept::Nothing
-            && let Some(unsent) = unsent_data::read(self.source, &[]).await
+            && let Some(unsent) = unsent_data::read(self.source).await
         {
             let unsent = unsent.iter().map(|object| object.data).collect();
             kept = self.session.release(Some(unsent)).await?;

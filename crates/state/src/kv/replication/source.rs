@@ -3,6 +3,7 @@
 use super::{
     peers,
     queue::{self, Queue},
+    superseded,
 };
 use crate::{
     Fatal, LogTime, MAX_REMOVED, Reserved,
@@ -152,6 +153,7 @@ pub(crate) fn remove(
     if complete {
         txn.delete(key(id).into_bytes());
         txn.delete(document_key(id).into_bytes());
+        txn.delete(superseded::key(id).into_bytes());
     } else {
         (record.paused, record.holder) = (Some(PauseReason::Stopping), None);
         kv::put(txn, key(id), &record)?;

@@ -35,7 +35,7 @@ use crate::{
             version::{self, RevisionLinks, StoredRevision, VersionBody, VersionRecord},
         },
         properties,
-        replication::alias,
+        replication::{alias, superseded},
     },
     machine::{
         ApplyContext,
@@ -168,9 +168,15 @@ pub(crate) fn with<T>(
 ) -> Result<T, ApplyError> {
     let mut revisions = ObjectRevisions::open(cx, container, object)?;
     let before = revisions.current_before_command(cx)?;
+    let unsent = revisions.unsent_version(cx)?;
     let result = command(cx, &mut revisions)?;
     if let Some(before) = before {
         revisions.record_turns(cx, before)?;
+    }
+    if let Some(unsent) = unsent
+        && revisions.counted != Some(unsent)
+    {
+        superseded::add(&mut cx.txn, object.container, unsent.data)?;
     }
     Ok(result)
 }

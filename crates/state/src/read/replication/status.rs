@@ -9,7 +9,7 @@ use crate::{
         clock::{ClockHistory, TOLERANCE},
         containers::container,
         partition::PartitionRecord,
-        replication::{identity, queue::Queue, source::SourceRecord},
+        replication::{identity, queue::Queue, source::SourceRecord, superseded},
     },
 };
 use kvstore::Read;
@@ -35,6 +35,7 @@ pub(super) fn source_status(
     status.versioning = container.versioning;
     status.lock = container.lock;
     status.warnings = kv::sites::bucket(view, id)?.warnings;
+    status.superseded = superseded::read(view, id)?;
     status.queued = queue.pending.length;
     status.failed = queue.failed.length;
     if status.paused.is_none() {

@@ -2,13 +2,13 @@
 
 use super::{ApplyContext, ObjectRevisions};
 use crate::{Fatal, kv::objects::version::StoredRevision};
-use model::Version;
+use model::{Fingerprint, Version};
 
 /// The version of an object that the live counters include.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq)]
 pub(super) struct LiveVersion {
     version: Version,
-    size: u64,
+    pub(super) data: Fingerprint,
 }
 
 impl LiveVersion {
@@ -18,7 +18,8 @@ impl LiveVersion {
         if record.is_marker() {
             return None;
         }
-        Some(Self { version: *version, size: record.clear_size() })
+        let data = Fingerprint { size: record.clear_size(), md5: record.md5 };
+        Some(Self { version: *version, data })
     }
 }
 
@@ -44,17 +45,17 @@ impl ObjectRevisions<'_> {
             && let Some(after) = after
             && before.version == after.version
         {
-            container.live_bytes = container.live_bytes.saturating_add(after.size);
-            cx.txn.decrease("container.live_bytes", &mut container.live_bytes, before.size);
+            container.live_bytes = container.live_bytes.saturating_add(after.data.size);
+            cx.txn.decrease("container.live_bytes", &mut container.live_bytes, before.data.size);
             return Ok(());
         }
         if let Some(before) = before {
             cx.txn.decrease("container.live_objects", &mut container.live_objects, 1);
-            cx.txn.decrease("container.live_bytes", &mut container.live_bytes, before.size);
+            cx.txn.decrease("container.live_bytes", &mut container.live_bytes, before.data.size);
         }
         if let Some(after) = after {
             container.live_objects += 1;
-            container.live_bytes = container.live_bytes.saturating_add(after.size);
+            container.live_bytes = container.live_bytes.saturating_add(after.data.size);
         }
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! The indexes that follow an object's revisions: expiry times, aliases and the replication queue.
 
-use super::{ApplyContext, ObjectAddress, ObjectRevisions};
+use super::{ApplyContext, ObjectAddress, ObjectRevisions, counters::LiveVersion};
 use crate::{
     Fatal, UnixSeconds,
     kv::{
@@ -9,7 +9,7 @@ use crate::{
         replication::{alias, queue},
     },
 };
-use model::Version;
+use model::{Version, level};
 
 impl ObjectRevisions<'_> {
     /// Moves the entry of a revision in the expiry index, from the time `before` to the time `after`. `None` means
@@ -50,6 +50,15 @@ impl ObjectRevisions<'_> {
             kv::put(&mut cx.txn, alias::key(container, name, after), &version)?;
         }
         Ok(())
+    }
+
+    /// The current version, if the name is queued for replication.
+    pub(super) fn unsent_version(&self, cx: &ApplyContext) -> Result<Option<LiveVersion>, Fatal> {
+        let is_recorded =
+            self.container.role.rule.is_some() && cx.partition.feature_level >= level::RENAMES;
+        let Some(current) = self.counted.filter(|_| is_recorded) else { return Ok(None) };
+        let ObjectAddress { container, name } = self.object;
+        Ok(queue::pointer(&cx.txn, container, name)?.map(|_| current))
     }
 
     /// Queues the object for replication because its revision `version` has changed, if the container has a replication
