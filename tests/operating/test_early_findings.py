@@ -5,6 +5,7 @@ import os
 import shutil
 import signal
 import subprocess
+import time
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
@@ -291,6 +292,28 @@ def test_lifecycle_rules_that_fail():
         assert "legacy versioning" in store.log()
         follow(store, "lifecycle_failing", says="remove the cause",
                by_hand=lambda: admin.swift.post_container(bucket, {"X-Remove-Versions-Location": "x"}))
+
+
+def test_a_separate_gateway_is_missed_unless_it_was_told_to_stop(tmp_path):
+    with SetCluster(binary(), tmp_path, 1) as cluster:
+        def start():
+            gateway = cluster.start("gateway", ANY_PORT, "--admin-listen", ANY_PORT)
+            gateway.ready()
+            return gateway
+
+        def silent():
+            steps = json.loads(cluster.root.run("status", "--json").stdout)["steps"]
+            return [step for step in steps if step["kind"] == "gateway_silent"]
+
+        stopped, killed = start(), start()
+        # Longer than the interval of the reports.
+        time.sleep(10)
+        stopped.stop()
+        killed.kill()
+        wait_until("the dead gateway is missed", silent, pause=2)
+        assert len(silent()) == 1
+        cluster.root.cli("cluster", "status", "--check")
+        follow(cluster.root, "gateway_silent", by_hand=start, says="another gateway in its place")
 
 
 def test_jobs_that_no_gateway_takes():

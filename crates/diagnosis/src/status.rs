@@ -49,7 +49,11 @@ pub struct NodeFacts {
     /// The workers in gateways.
     pub gateway_workers: Vec<GatewayWorker>,
     /// The gateways' own checks, by the gateway's name.
-    pub gateway_checks: std::collections::BTreeMap<String, model::GatewayChecks>,
+    pub gateway_checks: BTreeMap<String, model::GatewayChecks>,
+    /// The separate gateways whose reports have ceased, with the seconds since the last one.
+    pub silent_gateways: BTreeMap<String, u64>,
+    /// The separate gateways that were told to stop, or have been replaced.
+    pub retired_gateways: Vec<String>,
     /// How long it has been running.
     pub uptime_seconds: u64,
     /// The size of its disk in bytes.

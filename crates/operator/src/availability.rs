@@ -31,6 +31,22 @@ pub enum GatewayFault {
     CutOff,
 }
 
+/// What a gateway reports about itself.
+#[doc(hidden)]
+#[derive(Default)]
+pub struct GatewayReport {
+    /// Why it cannot serve.
+    pub fault: Option<GatewayFault>,
+    /// Whether requests have advanced since the previous report.
+    pub serving: bool,
+    /// The result of its own checks.
+    pub checks: GatewayChecks,
+    /// Whether it is a process of its own.
+    pub separate: bool,
+    /// Whether this is its last report, because it was told to stop.
+    pub stopped: bool,
+}
+
 impl Cluster {
     /// What every partition serves to this client. Waits for a silent node only if the answer depends on that node.
     #[doc(hidden)]
@@ -58,19 +74,16 @@ impl Cluster {
     /// Sends a gateway's state to every metadata node that responds.
     #[doc(hidden)]
     #[boxed]
-    pub async fn report_gateway(
-        &self,
-        gateway: &str,
-        fault: Option<GatewayFault>,
-        serving: bool,
-        checks: GatewayChecks,
-    ) -> Result<(), Error> {
+    pub async fn report_gateway(&self, gateway: &str, report: GatewayReport) -> Result<(), Error> {
+        let GatewayReport { fault, serving, checks, separate, stopped } = report;
         let request = v1::GatewayStatus {
             gateway: gateway.to_owned(),
             stalled: fault == Some(GatewayFault::Stalled),
             serving,
             cut_off: fault == Some(GatewayFault::CutOff),
             checks: Some(checks.into()),
+            separate,
+            stopped,
         };
         self.send_to_every_node(|channel| {
             let request = request.clone();

@@ -62,7 +62,7 @@ pub use sets::SetOrder;
 pub use {
     activity::RequestTrace,
     activity_reporter::ActivityReporter,
-    availability::{Availability, GatewayFault},
+    availability::{Availability, GatewayFault, GatewayReport},
     gateway_workers::WorkerLimits,
     members::Welcome,
     recovery::{KeepReason, LostEntry, LostPage},

@@ -23,7 +23,11 @@ pub(crate) fn node_status(message: v1::NodeStatus) -> NodeStatus {
         // A gateway of 0.5 sends no checks.
         (gateway.gateway.clone(), gateway.checks.clone().unwrap_or_default().into())
     });
+    let (retired, silent): (Vec<_>, Vec<_>) =
+        message.absent_gateways.into_iter().partition(|absent| absent.retired);
     let facts = NodeFacts {
+        retired_gateways: retired.into_iter().map(|absent| absent.gateway).collect(),
+        silent_gateways: silent.into_iter().map(|it| (it.gateway, it.seconds)).collect(),
         gateway_checks: checks.collect(),
         uptime_seconds: message.uptime_seconds,
         disk_capacity: message.disk_capacity,

@@ -1068,6 +1068,12 @@ pub struct GatewayStatus {
     pub serving: bool,
     #[prost(message, optional, tag = "5")]
     pub checks: ::core::option::Option<GatewayChecks>,
+    /// Whether the gateway is a process of its own. No other sign shows that such a one is dead.
+    #[prost(bool, tag = "6")]
+    pub separate: bool,
+    /// Whether this is the last report of a gateway that was told to stop.
+    #[prost(bool, tag = "7")]
+    pub stopped: bool,
 }
 /// The fields are as in `model::GatewayChecks`.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -5158,6 +5164,9 @@ pub struct NodeStatus {
     /// Why the receivers of the node's alerts and heartbeats keep failing; one entry for each that does.
     #[prost(string, repeated, tag = "70")]
     pub alert_failures: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The separate gateways that have reported to the node within a day, but not lately.
+    #[prost(message, repeated, tag = "71")]
+    pub absent_gateways: ::prost::alloc::vec::Vec<AbsentGateway>,
 }
 /// Nested message and enum types in `NodeStatus`.
 pub mod node_status {
@@ -5326,6 +5335,17 @@ pub mod node_status {
         #[prost(bool, tag = "5")]
         pub frees_space: bool,
     }
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AbsentGateway {
+    #[prost(string, tag = "1")]
+    pub gateway: ::prost::alloc::string::String,
+    /// The age of its last report.
+    #[prost(uint64, tag = "2")]
+    pub seconds: u64,
+    /// Whether it was told to stop, or another gateway has started in its place.
+    #[prost(bool, tag = "3")]
+    pub retired: bool,
 }
 /// A container that has a storage policy of its own.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -12517,7 +12537,7 @@ pub struct ReplicationComparison {
     #[prost(string, repeated, tag = "10")]
     pub names: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ReplicationStatus {
     #[prost(string, tag = "1")]
     pub account: ::prost::alloc::string::String,

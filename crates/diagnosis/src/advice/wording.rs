@@ -496,6 +496,12 @@ impl Finding {
                     .step("check the provider, and the gateway's [[oidc]] settings")
                     .impact(Impact::Logins)
             }
+            Self::GatewaySilent { gateway, seconds } => {
+                let text = format!("gateway {gateway} has not reported for {}: it is dead, frozen or cut off", format_duration(*seconds));
+                Wording::new("gateway", text).step(
+                    "start it again, or another gateway in its place; if it is gone for good, this warning ends after a day",
+                )
+            }
             Self::GatewayAuditLogFailing { gateway, reason } => Wording::new("audit", format!("gateway {gateway}: {reason}"))
                 .step(audit_log_step("gateway")),
             Self::KeyExpiring { key, user, seconds, .. } => {

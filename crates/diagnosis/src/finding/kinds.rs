@@ -222,6 +222,8 @@ findings! {
     FileRejected = "file_rejected", Warning, Warnings, Step { gateway: String, reason: String }
     /// A gateway cannot read the keys of an OIDC provider.
     OidcFailing = "oidc_failing", Warning, Warnings, Step { gateway: String, reason: String }
+    /// A separate gateway has sent no report for `seconds`, and was not told to stop.
+    GatewaySilent = "gateway_silent", Warning, Warnings, Step { gateway: String, seconds: u64 }
     /// A separate gateway cannot write or upload its audit log.
     GatewayAuditLogFailing = "gateway_audit_failing", Warning, Warnings, Step { gateway: String, reason: String }
     /// An access key that is in use expires in `seconds`, or has expired if that is 0.

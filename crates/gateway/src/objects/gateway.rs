@@ -148,14 +148,18 @@ impl Gateway {
         self.key_uses.flush(&self.client).await;
     }
 
-    /// Reports the requests, and any stall of them, to the cluster under the gateway's `name`. Returns within a second
-    /// after `stop` completes.
+    /// Reports the requests, and any stall of them, to the cluster under the gateway's `name`. Returns within two
+    /// seconds after `stop` completes. The cluster misses a `separate` gateway, which is a process of its own, if it ends
+    /// in another way.
     #[boxed::boxed]
-    pub async fn report_activity(&self, name: &str, stop: BoxFuture<'static, ()>) {
+    pub async fn report_activity(&self, name: &str, separate: bool, stop: BoxFuture<'static, ()>) {
         tokio::select! {
             biased;
             () = activity_reports::run(&self.activity, &self.client, &self.env, name, stop) => {}
-            () = self.watchdog.run(&self.activity, &self.client, name) => {}
+            () = self.watchdog.run(&self.activity, &self.client, name, separate) => {}
+        }
+        if separate {
+            Watchdog::report_stop(&self.client, name).await;
         }
     }
 

@@ -109,6 +109,8 @@ async fn health_fingerprint(
     BTreeSet::from_iter(broken_links.map(|link| (link.from, link.to))).hash(&mut hasher);
     let gateways = node.reports.gateways.recent();
     gateways.iter().filter(|gateway| gateway.stalled).count().hash(&mut hasher);
+    let absent = node.reports.gateways.absent();
+    absent.iter().filter(|gateway| !gateway.retired).count().hash(&mut hasher);
     if status.replicas.iter().any(|replica| replica.repairs_queued > 0) {
         let reader = node.clone();
         disk::offload(&*node.seams.disk, move || queue_tolerances(&reader)).await.hash(&mut hasher);

@@ -1,4 +1,4 @@
-//! What the gateways' own checks have found.
+//! What the gateways' own checks have found, and the gateways that report no longer.
 
 use crate::{Finding, NodeStatus};
 use model::{CertificateDates, GatewayChecks};
@@ -12,7 +12,16 @@ pub(super) fn findings(nodes: &[NodeStatus]) -> Vec<Finding> {
     // Every node has a recent report of each gateway.
     let reports = nodes.iter().flat_map(|node| &node.facts.gateway_checks);
     let reports: BTreeMap<&String, &GatewayChecks> = reports.collect();
+    let mut silent = BTreeMap::from_iter(nodes.iter().flat_map(|node| &node.facts.silent_gateways));
+    // A node may have missed what another one has heard.
+    silent.retain(|gateway, _| {
+        let is_retired = nodes.iter().any(|node| node.facts.retired_gateways.contains(gateway));
+        !is_retired && !reports.contains_key(gateway)
+    });
     let mut findings = Vec::new();
+    for (gateway, &seconds) in silent {
+        findings.push(Finding::GatewaySilent { gateway: gateway.clone(), seconds });
+    }
     for (gateway, checks) in reports {
         findings.extend(checks.certificate.as_ref().and_then(|dates| certificate(gateway, dates)));
         for reason in checks.rejected_files.iter().cloned() {

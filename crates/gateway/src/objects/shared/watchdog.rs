@@ -3,7 +3,7 @@
 use client::Client;
 use diagnosis::{STALL_SECONDS, StallDetector};
 use model::GatewayChecks;
-use operator::{ClientExt, GatewayFault};
+use operator::{ClientExt, GatewayFault, GatewayReport};
 use parking_lot::Mutex;
 use std::{
     sync::atomic::{AtomicU64, Ordering::Relaxed},
@@ -20,6 +20,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The interval between reports without a fault, and with one.
 const REPORT_INTERVAL: Duration = Duration::from_secs(8);
 const FAULT_INTERVAL: Duration = Duration::from_secs(2);
+
+/// How long the last report may delay a shutdown.
+const STOP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long a gateway stays ready without a response from a leader, while the metadata nodes are within reach.
 const BUSY_LEADER_TIME: Duration = Duration::from_secs(STALL_SECONDS as u64);
@@ -78,8 +81,15 @@ impl Watchdog {
     }
 
     /// Runs until it is dropped.
-    pub async fn run(&self, requests: &Recorder, client: &Client, name: &str) {
-        futures::future::join(self.check(requests, client), self.report(client, name)).await;
+    pub async fn run(&self, requests: &Recorder, client: &Client, name: &str, separate: bool) {
+        let reports = self.report(client, name, separate);
+        futures::future::join(self.check(requests, client), reports).await;
+    }
+
+    /// Tells the metadata nodes not to miss this separate gateway.
+    pub async fn report_stop(client: &Client, name: &str) {
+        let report = GatewayReport { separate: true, stopped: true, ..GatewayReport::default() };
+        let _ = timeout(STOP_TIMEOUT, client.cluster().report_gateway(name, report)).await;
     }
 
     async fn check(&self, requests: &Recorder, client: &Client) {
@@ -127,15 +137,16 @@ impl Watchdog {
         self.changed.notify_one();
     }
 
-    async fn report(&self, client: &Client, name: &str) {
+    async fn report(&self, client: &Client, name: &str, separate: bool) {
         let cluster = client.cluster();
         let mut reported_steps = 0;
         loop {
             let steps = self.request_steps.load(Relaxed);
-            let is_serving = std::mem::replace(&mut reported_steps, steps) != steps;
+            let serving = std::mem::replace(&mut reported_steps, steps) != steps;
             let fault = self.state.lock().fault;
             let checks = self.checks.lock().clone();
-            if let Err(error) = cluster.report_gateway(name, fault, is_serving, checks).await {
+            let report = GatewayReport { fault, serving, checks, separate, stopped: false };
+            if let Err(error) = cluster.report_gateway(name, report).await {
                 tracing::debug!(%error, "cannot report the state of the gateway");
             }
             let Some(fault) = fault else {

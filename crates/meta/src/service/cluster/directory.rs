@@ -476,6 +476,7 @@ impl Services {
             self.node.reports.alert_failures.lock().values().cloned().collect();
         message.links = self.node.reports.links.recent();
         message.gateways = self.node.reports.gateways.recent();
+        message.absent_gateways = self.node.reports.gateways.absent();
         for replica in &mut message.replicas {
             let partition = self.node.partition(model::PartitionId(replica.partition));
             replica.stalled = partition.is_ok_and(|partition| partition.is_stalled());

@@ -34,6 +34,7 @@ pub(crate) fn status_to_proto(
         offers_to_lead: false,
         host: String::new(),
         gateways: Vec::new(),
+        absent_gateways: Vec::new(),
         alert_failures: Vec::new(),
         asleep: Vec::new(),
         policy_uses: Vec::new(),
