@@ -8,7 +8,7 @@
 
 use crate::{Code, Error, Result, signature::SignatureChain};
 use bytes::{Buf, Bytes};
-use sha2::{Digest, Sha256};
+use ring::digest::{Context, SHA256};
 
 const MAX_LINE_BYTES: usize = 1024;
 const MAX_TRAILER_BYTES: usize = 16 * 1024;
@@ -32,7 +32,7 @@ pub struct ChunkDecoder {
     chain: Option<Box<SignatureChain>>,
     /// The current chunk's signature, and the hash of its data so far.
     signature: String,
-    sha256: Sha256,
+    sha256: Box<Context>,
 }
 
 fn malformed(rule: &str) -> Error {
@@ -52,7 +52,7 @@ impl ChunkDecoder {
             text: Vec::new(),
             chain,
             signature: String::new(),
-            sha256: Sha256::new(),
+            sha256: Box::new(Context::new(&SHA256)),
         }
     }
 
@@ -102,7 +102,8 @@ impl ChunkDecoder {
         self.text.clear();
         match (&mut self.chain, self.state) {
             (Some(chain), DecoderState::Size | DecoderState::Trailers) => {
-                chain.verify_chunk(&self.sha256.finalize_reset(), &self.signature)
+                let sha256 = std::mem::replace(&mut *self.sha256, Context::new(&SHA256)).finish();
+                chain.verify_chunk(sha256.as_ref(), &self.signature)
             }
             _ => Ok(()),
         }

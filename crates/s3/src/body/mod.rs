@@ -19,7 +19,7 @@ use chunks::{ChunkDecoder, Trailer, bad_trailer};
 use http::HeaderMap;
 use length::LengthCheck;
 use model::{Checksum, ChecksumAlgorithm};
-use sha2::{Digest, Sha256};
+use ring::digest::{Context, SHA256};
 use std::ops::RangeInclusive;
 
 /// The decoder of one body. It must not be used after an error.
@@ -35,7 +35,7 @@ pub struct BodyDecoder {
 
 enum FramingState {
     Plain,
-    Hashed { signed: [u8; 32], sha256: Sha256 },
+    Hashed { signed: [u8; 32], sha256: Box<Context> },
     Chunks(ChunkDecoder),
 }
 
@@ -107,7 +107,9 @@ impl BodyDecoder {
     ) -> Self {
         let frame = match framing {
             BodyFraming::Unsigned => FramingState::Plain,
-            BodyFraming::Hashed(signed) => FramingState::Hashed { signed, sha256: Sha256::new() },
+            BodyFraming::Hashed(signed) => {
+                FramingState::Hashed { signed, sha256: Box::new(Context::new(&SHA256)) }
+            }
             BodyFraming::Chunks { chain, .. } => FramingState::Chunks(ChunkDecoder::new(chain)),
         };
         let declared_algorithm = declared.as_ref().map(DeclaredChecksum::algorithm);
@@ -184,8 +186,8 @@ impl FramingState {
         match self {
             Self::Plain => Ok(None),
             Self::Chunks(chunks) => chunks.end(),
-            Self::Hashed { signed, sha256 } => match <[u8; 32]>::from(sha256.finalize()) {
-                computed if computed == signed => Ok(None),
+            Self::Hashed { signed, sha256 } => match sha256.finish() {
+                computed if computed.as_ref() == signed => Ok(None),
                 computed => Err(Code::XAmzContentSHA256Mismatch
                     .because("The header x-amz-content-sha256 is not the SHA-256 of the body.")
                     .detail("ClientComputedContentSHA256", hex::encode(signed))

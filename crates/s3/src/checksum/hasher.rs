@@ -3,7 +3,8 @@
 use super::names::width;
 use crc_fast::CrcAlgorithm;
 use model::{Checksum, ChecksumAlgorithm};
-use sha2::Digest;
+use ring::digest::{Context, SHA256, SHA512};
+use sha1::Digest;
 use xxhash_rust::{xxh3::Xxh3Default, xxh64::Xxh64};
 
 /// An incremental checksum.
@@ -15,8 +16,7 @@ pub struct ChecksumHasher {
 enum HasherState {
     Crc(Box<crc_fast::Digest>),
     Sha1(sha1::Sha1),
-    Sha256(sha2::Sha256),
-    Sha512(Box<sha2::Sha512>),
+    Sha2(Box<Context>),
     Md5(md5::Md5),
     XxHash64(Xxh64),
     XxHash3(Box<Xxh3Default>),
@@ -33,8 +33,8 @@ impl ChecksumHasher {
             Crc32c => crc(CrcAlgorithm::Crc32Iscsi),
             Crc64Nvme => crc(CrcAlgorithm::Crc64Nvme),
             Sha1 => HasherState::Sha1(Digest::new()),
-            Sha256 => HasherState::Sha256(Digest::new()),
-            Sha512 => HasherState::Sha512(Box::default()),
+            Sha256 => HasherState::Sha2(Box::new(Context::new(&SHA256))),
+            Sha512 => HasherState::Sha2(Box::new(Context::new(&SHA512))),
             Md5 => HasherState::Md5(Digest::new()),
             XxHash64 => HasherState::XxHash64(Xxh64::new(0)),
             XxHash3 => HasherState::XxHash3(Box::default()),
@@ -52,8 +52,7 @@ impl ChecksumHasher {
         match &mut self.state {
             HasherState::Crc(sum) => crc_fast::Digest::update(sum, bytes),
             HasherState::Sha1(sum) => sum.update(bytes),
-            HasherState::Sha256(sum) => sum.update(bytes),
-            HasherState::Sha512(sum) => sum.update(bytes),
+            HasherState::Sha2(sum) => sum.update(bytes),
             HasherState::Md5(sum) => sum.update(bytes),
             HasherState::XxHash64(sum) => sum.update(bytes),
             HasherState::XxHash3(sum) | HasherState::XxHash128(sum) => sum.update(bytes),
@@ -65,8 +64,7 @@ impl ChecksumHasher {
         let value = match self.state {
             HasherState::Crc(sum) => crc_bytes(self.algorithm, crc_fast::Digest::finalize(&sum)),
             HasherState::Sha1(sum) => sum.finalize().to_vec(),
-            HasherState::Sha256(sum) => sum.finalize().to_vec(),
-            HasherState::Sha512(sum) => sum.finalize().to_vec(),
+            HasherState::Sha2(sum) => sum.finish().as_ref().to_vec(),
             HasherState::Md5(sum) => sum.finalize().to_vec(),
             HasherState::XxHash64(sum) => sum.digest().to_be_bytes().to_vec(),
             HasherState::XxHash3(sum) => sum.digest().to_be_bytes().to_vec(),
