@@ -2,11 +2,11 @@
 //!
 //! They are authenticated like any other request. A handler starts in its caller's task, where most reads also finish.
 //! A handler that has to wait moves to its own task, as it would behind a connection: it may hold locks or permits, so
-//! it must keep running while its caller is busy with something else.
+//! it must keep running while its caller is busy with something else. Only the handler of an upload stays.
 
 use crate::{App, Body, BoxError, task::AbortOnDrop};
 use bytes::Bytes;
-use futures::FutureExt;
+use futures::{FutureExt, future::BoxFuture};
 use http::{Request, Response};
 use hyper::body::Frame;
 use std::{
@@ -24,18 +24,34 @@ const YIELD_THRESHOLD: Duration = Duration::from_millis(1);
 #[derive(Debug, Clone, Copy)]
 pub struct InProcessMarker;
 
+fn handler(
+    app: App,
+    mut request: Request<tonic::body::Body>,
+) -> BoxFuture<'static, Response<Body>> {
+    // Drop the caller's extensions: handlers trust extensions, and a real connection would not carry them.
+    request.extensions_mut().clear();
+    request.extensions_mut().insert(InProcessMarker);
+    app.handle_traced(request).boxed()
+}
+
+/// Like [`call_in_process`], for a caller that keeps polling: the handler stays in its task. So one thread receives all
+/// blocks of a stripe, while they are in its processor's cache.
+pub(crate) async fn call_in_task(
+    app: App,
+    request: Request<tonic::body::Body>,
+) -> Option<Response<Body>> {
+    AssertUnwindSafe(handler(app, request)).catch_unwind().await.ok()
+}
+
 /// Returns the response of `app`; `None` if its handler panics or the runtime shuts down. Dropping the
 /// future cancels the handler.
 pub(crate) async fn call_in_process(
     app: App,
-    mut request: Request<tonic::body::Body>,
+    request: Request<tonic::body::Body>,
 ) -> Option<Response<Body>> {
     task::coop::consume_budget().await;
-    // Drop the caller's extensions: handlers trust extensions, and a real connection would not carry them.
-    request.extensions_mut().clear();
-    request.extensions_mut().insert(InProcessMarker);
     let started = Instant::now();
-    let mut handler = app.handle_traced(request).boxed();
+    let mut handler = handler(app, request);
     let Some(response) =
         AssertUnwindSafe(&mut handler).catch_unwind().now_or_never().map(Result::ok)
     else {

@@ -1,7 +1,7 @@
 //! HTTP/1.1 connections to chunk servers, kept open between requests.
 
 use crate::{
-    App, Bearer, BoxIo, Connect, VolumeQueue,
+    Bearer, BoxIo, Connect, VolumeQueue,
     exchange::{self, HEADER_TIMEOUT, LAG, PADDING, REQUIRES_TLS},
     local,
 };
@@ -175,17 +175,19 @@ impl HttpPool {
     pub async fn fetch(
         &self,
         address: &str,
-        request: Request<()>,
+        mut request: Request<()>,
     ) -> Result<Response<crate::Body>, PoolError> {
         let Some(app) = self.shared.connector.local(address) else {
             let sent = self.send(address, request.map(|()| exchange::full_body(""))).boxed();
             return Ok(sent.await?.map(exchange::boxed));
         };
-        Ok(self.call(app, request.map(|()| tonic::body::Body::empty())).await)
+        self.add_credentials(request.headers_mut());
+        let request = request.map(|()| tonic::body::Body::empty());
+        Ok(local::call_in_process(app, request).await.unwrap_or_else(cancelled_response))
     }
 
     /// Sends a request with `Expect: 100-continue`, and calls `on_continue` when the server asks for the body. An
-    /// in-process server is called without a connection.
+    /// in-process server is called without a connection, and works only while this future is polled.
     #[boxed]
     pub async fn upload(
         &self,
@@ -195,7 +197,9 @@ impl HttpPool {
     ) -> Result<Response<crate::Body>, PoolError> {
         if let Some(app) = self.shared.connector.local(address) {
             let body = |body| local::UploadBody { body, on_continue: Some(on_continue) };
-            return Ok(self.call(app, request.map(body).map(tonic::body::Body::new)).await);
+            self.add_credentials(request.headers_mut());
+            let request = request.map(body).map(tonic::body::Body::new);
+            return Ok(local::call_in_task(app, request).await.unwrap_or_else(cancelled_response));
         }
         request.headers_mut().insert(header::EXPECT, HeaderValue::from_static("100-continue"));
         hyper::ext::on_informational(&mut request, move |response| {
@@ -206,23 +210,16 @@ impl HttpPool {
         Ok(self.send(address, request).await?.map(exchange::boxed))
     }
 
-    async fn call(
-        &self,
-        app: App,
-        mut request: Request<tonic::body::Body>,
-    ) -> Response<crate::Body> {
-        self.add_credentials(request.headers_mut());
-        let cancelled_response =
-            || exchange::text(StatusCode::INTERNAL_SERVER_ERROR, "the request was cancelled\n");
-        local::call_in_process(app, request).await.unwrap_or_else(cancelled_response)
-    }
-
     fn add_credentials(&self, headers: &mut HeaderMap) {
         self.shared.bearer.add_to_headers(headers);
         if let Some(trace) = self.trace.as_ref().and_then(|trace| trace.as_str().parse().ok()) {
             headers.insert(crate::trace::HEADER, trace);
         }
     }
+}
+
+fn cancelled_response() -> Response<crate::Body> {
+    exchange::text(StatusCode::INTERNAL_SERVER_ERROR, "the request was cancelled\n")
 }
 
 /// Adapts a [`Connect`] to hyper's pool.
