@@ -37,9 +37,9 @@ pub(crate) struct CompressJob<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Kernel {
-    /// Up to 32 streams in 512-bit registers, one in general registers: `avx512f`, `bmi1`, `bmi2`.
+    /// Up to 32 streams in 512-bit registers, two in general registers: `avx512f`, `bmi1`, `bmi2`.
     Avx512,
-    /// Up to 16 streams in 256-bit registers, one in general registers: `avx2`, `bmi1`, `bmi2`.
+    /// Up to 16 streams in 256-bit registers, two in general registers: `avx2`, `bmi1`, `bmi2`.
     Avx2,
     /// The `md-5` crate, one stream at a time, on any processor.
     Portable,
@@ -110,7 +110,7 @@ impl SupportedMd5Kernel {
         match self.0 {
             // SAFETY: a `SupportedMd5Kernel` of this kernel exists only where its features were detected.
             #[cfg(target_arch = "x86_64")]
-            Kernel::Avx512 | Kernel::Avx2 => unsafe { bmi::compress(state, blocks) },
+            Kernel::Avx512 | Kernel::Avx2 => unsafe { bmi::compress([state], [blocks]) },
             _ => portable::compress(state, blocks),
         }
     }
@@ -144,6 +144,11 @@ impl SupportedMd5Kernel {
     fn step(self, jobs: &mut [CompressJob<'_>], blocks: usize) {
         match (self.0, jobs) {
             (_, [job]) => self.compress(job.state, &job.blocks[..blocks]),
+            // SAFETY: a `SupportedMd5Kernel` of this kernel exists only where its features were detected.
+            #[cfg(target_arch = "x86_64")]
+            (Kernel::Avx512 | Kernel::Avx2, [a, b]) => unsafe {
+                bmi::compress([a.state, b.state], [&a.blocks[..blocks], &b.blocks[..blocks]])
+            },
             // SAFETY: a `SupportedMd5Kernel` of this kernel exists only where its features were detected.
             #[cfg(target_arch = "x86_64")]
             (Kernel::Avx512, jobs) if jobs.len() <= 16 => unsafe {
