@@ -32,7 +32,7 @@ use std::{
     time::Duration,
 };
 use tokio::{
-    io::{AsyncRead, AsyncWrite},
+    io::{AsyncRead, AsyncWrite, BufReader},
     net::TcpStream,
 };
 use tokio_rustls::{rustls::ProtocolVersion, server::TlsStream};
@@ -117,6 +117,9 @@ pub struct ListenerSettings {
 /// The maximum size of a connection's read buffer.
 const BUFFER_BYTES: usize = 256 * 1024;
 
+/// The default of rustls for the encrypted bytes that may wait for the socket.
+const MIN_TLS_WRITE_BYTES: usize = 64 * 1024;
+
 /// The maximum size of a request's headers. It is small because any client can send unfinished headers on thousands of
 /// connections.
 const MAX_HEADER_BYTES: usize = 64 * 1024;
@@ -167,15 +170,21 @@ async fn serve_connection<C: ClientConnection, A, F>(
             serve_requests(settings, stream, state_of, remote, None, handler, watcher).await
         }
         Some(tls) => {
-            match tokio::time::timeout(idle_timeout, tls.acceptor().accept(stream)).await {
+            // Without larger buffers, rustls makes a system call for every 4 KiB that it reads, and every 64 KiB that it writes.
+            let buffer_bytes = transport::read_buffer_bytes(BUFFER_BYTES);
+            let stream = BufReader::with_capacity(buffer_bytes / 4, stream);
+            let write_bytes = Some(buffer_bytes.max(MIN_TLS_WRITE_BYTES));
+            let accepting =
+                tls.acceptor().accept_with(stream, |tls| tls.set_buffer_limit(write_bytes));
+            match tokio::time::timeout(idle_timeout, accepting).await {
                 Ok(Ok(stream)) => {
                     let version = match stream.get_ref().1.protocol_version() {
                         Some(ProtocolVersion::TLSv1_2) => Some(TlsVersion::V1_2),
                         Some(ProtocolVersion::TLSv1_3) => Some(TlsVersion::V1_3),
                         _ => None,
                     };
-                    let state_of = |stream: &TlsStream<linger::LentStream<C>>| {
-                        stream.get_ref().0.get_ref().state()
+                    let state_of = |stream: &TlsStream<BufReader<linger::LentStream<C>>>| {
+                        stream.get_ref().0.get_ref().get_ref().state()
                     };
                     serve_requests(settings, stream, state_of, remote, version, handler, watcher)
                         .await
