@@ -5,20 +5,24 @@ use anyhow::Context;
 use client::types::UnfinishedFile;
 use std::{
     io,
-    os::unix::fs::{FileTypeExt, MetadataExt},
+    os::{
+        fd::AsFd,
+        unix::fs::{FileTypeExt, MetadataExt},
+    },
     path::{Path, PathBuf},
 };
 use tokio::{
     fs::File,
-    io::{AsyncWriteExt, Stdout},
+    io::{AsyncWriteExt, BufWriter},
 };
+
+/// Each write switches to another thread and back.
+const BATCH_BYTES: usize = 1 << 20;
 
 /// A destination that is being written.
 pub enum DownloadSink {
-    /// Standard output.
-    Stdout(Stdout),
-    /// A device, a pipe or an open descriptor, written directly.
-    Special(File),
+    /// Standard output, a device, a pipe or an open descriptor, written directly.
+    InPlace { file: BufWriter<File>, is_stdout: bool },
     /// A temporary file, and the path that it will be renamed to.
     File(UnfinishedFile, PathBuf),
 }
@@ -28,39 +32,43 @@ impl DownloadSink {
     /// that replaces none.
     pub async fn open(path: &Path, new_mode: Option<u32>) -> anyhow::Result<Self> {
         if path.as_os_str() == "-" || names_stdout(path) {
-            return Ok(Self::Stdout(tokio::io::stdout()));
+            // The standard library's handle would search the data for line feeds.
+            let stdout =
+                io::stdout().as_fd().try_clone_to_owned().context("cannot write the output")?;
+            return Ok(Self::in_place(std::fs::File::from(stdout).into(), true));
         }
         if path.is_dir() {
             return Err(usage!("{} is a directory; pass a file name", path.display()));
         }
         let context = || format!("cannot write {}", path.display());
         if let Some(file) = UnfinishedFile::open_in_place(path).await.with_context(context)? {
-            return Ok(Self::Special(file));
+            return Ok(Self::in_place(file, false));
         }
         let file = UnfinishedFile::beside_with_mode(path, new_mode).await.with_context(context)?;
         Ok(Self::File(file, path.to_path_buf()))
     }
 
+    fn in_place(file: File, is_stdout: bool) -> Self {
+        Self::InPlace { file: BufWriter::with_capacity(BATCH_BYTES, file), is_stdout }
+    }
+
     /// Whether standard output carries the data, so that nothing else may be printed there.
     pub fn is_stdout(&self) -> bool {
-        matches!(self, Self::Stdout(_))
+        matches!(self, Self::InPlace { is_stdout: true, .. })
     }
 
     /// Writes the next bytes.
     pub async fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
         match self {
-            Self::Stdout(stdout) => stdout.write_all(bytes).await,
-            Self::Special(file) => file.write_all(bytes).await,
+            Self::InPlace { file, .. } => file.write_all(bytes).await,
             Self::File(file, _) => file.write(bytes).await,
         }
     }
 
     /// Flushes the output and gives a file its final name. Call it once all bytes are verified.
     pub async fn finish(self) -> anyhow::Result<()> {
-        let context = "cannot flush the output";
         match self {
-            Self::Stdout(mut stdout) => stdout.flush().await.context(context),
-            Self::Special(mut file) => file.flush().await.context(context),
+            Self::InPlace { mut file, .. } => file.flush().await.context("cannot write the output"),
             Self::File(file, path) => {
                 file.finish().await.with_context(|| format!("cannot write {}", path.display()))
             }
@@ -124,7 +132,7 @@ mod tests {
 
         assert!(matches!(
             DownloadSink::open(Path::new("/dev/null"), None).await.unwrap(),
-            DownloadSink::Special(_)
+            DownloadSink::InPlace { is_stdout: false, .. }
         ));
         assert!(DownloadSink::open(dir.path(), None).await.is_err());
         assert!(DownloadSink::open(&dir.path().join("no/such/dir"), None).await.is_err());
