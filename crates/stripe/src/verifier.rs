@@ -46,6 +46,7 @@ pub struct ChunkVerifier {
     held_bytes: usize,
     next_block: u32,
     total_bytes: u64,
+    checks_blocks: bool,
 }
 
 impl ChunkVerifier {
@@ -60,7 +61,13 @@ impl ChunkVerifier {
             held_bytes: 0,
             next_block: 0,
             total_bytes: 0,
+            checks_blocks: true,
         }
+    }
+
+    /// A verifier for blocks whose checksums this process has just computed. It verifies everything else.
+    pub fn for_own_blocks(name: &ChunkName, origin: BlobId) -> Self {
+        Self { checks_blocks: false, ..Self::new(name, origin) }
     }
 
     /// The number of bytes pushed so far.
@@ -118,8 +125,12 @@ impl ChunkVerifier {
         if fragment_bytes == 0 {
             return Err(BlockError::Length { bytes }.into());
         }
-        let mut hasher = self.seed.start(self.next_block);
-        self.consume(fragment_bytes, |slice| hasher.update(slice));
+        let mut hasher = self.checks_blocks.then(|| self.seed.start(self.next_block));
+        self.consume(fragment_bytes, |slice| {
+            if let Some(hasher) = &mut hasher {
+                hasher.update(slice);
+            }
+        });
         let mut tail = [0; BLOCK_TAIL_BYTES];
         let mut at = 0;
         self.consume(BLOCK_TAIL_BYTES, |slice| {
@@ -127,8 +138,9 @@ impl ChunkVerifier {
             at += slice.len();
         });
         let (stored, stripe_crc) = parse_tail(tail);
-        let computed = hasher.finalize();
-        if stored != computed {
+        if let Some(computed) = hasher.map(|hasher| hasher.finalize())
+            && stored != computed
+        {
             return Err(BlockError::Checksum { number: self.next_block, stored, computed }.into());
         }
         self.stripes.push(stripe_crc);

@@ -91,6 +91,20 @@ fn a_footer_rejects_blocks_of_another_metachunk_of_equal_length() {
 }
 
 #[test]
+fn own_blocks_still_need_their_whole_length_and_their_name() {
+    let (bytes, _) = chunk(EC, 1, &test_data(300_000));
+    let verify_own = |name: &ChunkName, bytes: Bytes| {
+        let mut verifier = ChunkVerifier::for_own_blocks(name, ORIGIN);
+        verifier.push(bytes)?;
+        verifier.finish()
+    };
+    assert_eq!(verify_own(&name(1), bytes.clone()), verify(&name(1), ORIGIN, [bytes.clone()]));
+    assert!(verify_own(&name(0), bytes.clone()).is_err());
+    assert!(verify_own(&name(1), bytes.slice(1..)).is_err());
+    assert!(verify_own(&name(1), bytes.slice(..bytes.len() - 1)).is_err());
+}
+
+#[test]
 fn an_endless_body_is_rejected() {
     let mut verifier = ChunkVerifier::new(&name(0), ORIGIN);
     let zeros = Bytes::from(vec![0; 65_000]);

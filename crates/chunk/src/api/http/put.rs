@@ -45,9 +45,12 @@ where
     }
     let _in_flight = volume.health().admit_change()?;
     let mut writer = volume.engine()?.put(&name, content_length).await?;
-    let verifier = ChunkVerifier::new(&name, origin);
-    let mut batches = BatchReader { body, verifier, frame: Bytes::new(), has_ended: false };
     let is_in_process = request.extensions.get::<InProcessMarker>().is_some();
+    let verifier = match is_in_process {
+        true => ChunkVerifier::for_own_blocks(&name, origin),
+        false => ChunkVerifier::new(&name, origin),
+    };
+    let mut batches = BatchReader { body, verifier, frame: Bytes::new(), has_ended: false };
     let batch_bytes = || match is_in_process {
         true => volume.health().in_process_batch_bytes(memory.capacity()),
         false => volume.health().batch_bytes(),
