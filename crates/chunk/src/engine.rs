@@ -187,7 +187,12 @@ pub trait ChunkReader: Send + Sync {
         None
     }
 
-    /// Reads exactly `bytes`, at most [`READ_BYTES`], from `offset`.
+    /// Maximum bytes per read, for the hinted range.
+    fn max_read_bytes(&self) -> usize {
+        READ_BYTES
+    }
+
+    /// Reads exactly `bytes`, at most [`Self::max_read_bytes`], from `offset`.
     async fn read(&self, offset: u64, bytes: usize) -> Result<Bytes, VolumeError>;
 }
 

@@ -32,6 +32,9 @@ use std::{
     time::Duration,
 };
 
+/// The alignment of addresses, offsets and lengths that `O_DIRECT` needs on common devices.
+pub const DIRECT_ALIGNMENT: usize = 4096;
+
 /// How a file is opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OpenMode {
@@ -98,6 +101,10 @@ pub trait File: Send + Sync {
     /// Asks for a range to be read into the page cache, without waiting for the data. Only a hint, but it can block
     /// while the device's queue is full.
     fn prefetch(&self, _range: Range<u64>) {}
+    /// Asks that [`File::read_at`] go past the page cache from now on. Only a hint, which holds until the first read
+    /// that the file system cannot serve in that way, such as one that is not aligned to [`DIRECT_ALIGNMENT`]. Never
+    /// blocks. Call it at most once, and do not call [`File::read_cached`] afterwards.
+    fn bypass_cache(&self) {}
     /// Writes all slices consecutively, starting at `offset`.
     fn write_all_at(&self, bufs: &[io::IoSlice<'_>], offset: u64) -> io::Result<()>;
     /// Writes past the page cache as far as `bufs` and `offset` are aligned to pages and the file system allows it. The

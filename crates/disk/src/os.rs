@@ -1,7 +1,8 @@
 //! The operating system's file systems.
 
 use crate::{
-    DirEntry, Disk, DiskSpace, File, FileSize, InodeCounts, NotMounted, OpenMode, fstab,
+    DIRECT_ALIGNMENT, DirEntry, Disk, DiskSpace, File, FileSize, InodeCounts, NotMounted, OpenMode,
+    fstab,
     mounts::{self, Backing},
 };
 use rustix::fs::{OFlags, StatVfs, StatVfsMountFlags};
@@ -27,9 +28,6 @@ const MOUNTINFO: &str = "/proc/self/mountinfo";
 
 /// Maximum slices per writev (IOV_MAX on Linux).
 const MAX_SLICES: usize = 1024;
-
-/// The alignment that `O_DIRECT` needs on common devices.
-const DIRECT_ALIGNMENT: usize = 4096;
 
 /// The kernel cuts a request to prefetch down to the device's read-ahead, which is 128 KiB by default.
 const PREFETCH_STEP_BYTES: u64 = 128 << 10;
@@ -58,14 +56,26 @@ fn space_of(stat: &StatVfs) -> DiskSpace {
     }
 }
 
+impl OsFile {
+    fn set_direct(&self, is_direct: bool) -> io::Result<()> {
+        let mut flags = rustix::fs::fcntl_getfl(&self.0)?;
+        flags.set(OFlags::DIRECT, is_direct);
+        Ok(rustix::fs::fcntl_setfl(&self.0, flags)?)
+    }
+}
+
 impl File for OsFile {
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
-        let mut done = 0;
+        let (mut done, mut may_be_direct) = (0, true);
         while done < buf.len() {
             match self.0.read_at(&mut buf[done..], offset + done as u64) {
                 Ok(0) => break,
                 Ok(n) => done += n,
                 Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
+                Err(e) if e.kind() == io::ErrorKind::InvalidInput && may_be_direct => {
+                    may_be_direct = false;
+                    self.set_direct(false)?;
+                }
                 Err(e) => return Err(e),
             }
         }
@@ -94,6 +104,10 @@ impl File for OsFile {
                 return;
             }
         }
+    }
+
+    fn bypass_cache(&self) {
+        self.set_direct(true).ok();
     }
 
     fn write_all_at(&self, bufs: &[io::IoSlice<'_>], mut offset: u64) -> io::Result<()> {
@@ -483,6 +497,26 @@ mod tests {
                 file.write_uncached(pair, file.len().unwrap()).unwrap();
             }
             assert!(fs::read(path).unwrap() == pieces.concat());
+        }
+    }
+
+    #[test]
+    fn reads_past_the_cache_are_complete_at_any_alignment() {
+        let data: Vec<u8> = (0..3 * DIRECT_ALIGNMENT + 9).map(|at| (at % 251) as u8).collect();
+        let mut memory = vec![0; 6 * DIRECT_ALIGNMENT];
+        let start = memory.as_ptr().align_offset(DIRECT_ALIGNMENT);
+        for dir in directories() {
+            let path = dir.path().join("f");
+            fs::write(&path, &data).unwrap();
+            for (skew, offset, length) in
+                [(0, 4096, 8192), (0, 8192, 8192), (1, 0, 4096), (0, 7, 100)]
+            {
+                let file = OsDisk.open(&path, OpenMode::Read).unwrap();
+                file.bypass_cache();
+                let buf = &mut memory[start + skew..][..length];
+                let read = file.read_at(buf, offset as u64).unwrap();
+                assert!(buf[..read] == data[offset..data.len().min(offset + length)]);
+            }
         }
     }
 

@@ -17,6 +17,7 @@ mod file_cache;
 mod inventory;
 mod measure;
 mod reader;
+mod recent_reads;
 mod reconcile;
 mod temporary;
 mod trash;
@@ -40,6 +41,7 @@ use inventory::ManagedIndex;
 use model::ChunkName;
 use parking_lot::RwLock;
 use reader::FileReader;
+use recent_reads::RecentReads;
 use std::{
     io,
     ops::Bound,
@@ -71,8 +73,10 @@ struct FileStore {
     is_hard_disk: bool,
     /// Whether cached chunks are opened and streamed without a blocking thread.
     reads_inline: bool,
-    /// Whether large writes bypass the page cache. A hard disk needs the cache to merge concurrent writes.
-    writes_uncached: bool,
+    /// Whether large writes and reads bypass the page cache. A hard disk needs the cache to merge concurrent writes,
+    /// and to read far ahead.
+    is_flash: bool,
+    recent_reads: RecentReads,
     next_temporary: AtomicU64,
     /// Whether the log has a warning about other programs' entries.
     has_warned_of_strays: AtomicBool,
@@ -102,7 +106,8 @@ impl FileEngine {
         let is_hard_disk = spins == Some(true);
         let shared = Arc::new(FileStore {
             is_hard_disk,
-            writes_uncached: spins == Some(false),
+            is_flash: spins == Some(false),
+            recent_reads: RecentReads::default(),
             reads_inline: !is_hard_disk && disk.can_open_cached(paths.root()),
             disk,
             paths,

@@ -1,9 +1,6 @@
 //! A volume's health: failure, hangs, load, and the resulting score.
 
-use crate::{
-    VolumeError,
-    engine::{READ_BYTES, watchdog::DiskCalls},
-};
+use crate::{VolumeError, engine::watchdog::DiskCalls};
 use disk::{DeviceCounters, DiskSpace, InodeCounts};
 use parking_lot::Mutex;
 use std::{
@@ -282,12 +279,12 @@ impl HealthMonitor {
         self.in_flight.load(Ordering::Relaxed)
     }
 
-    /// The size of one read buffer; a request has two. The total for all requests is bounded as far as
+    /// The largest size of one read buffer; a request has two. The total for all requests is bounded as far as
     /// one block per buffer allows, so that memory does not grow with the load. Readers hash and decode whole blocks
     /// faster than parts of them.
     pub(crate) fn buffer_bytes(&self) -> usize {
         let blocks = (self.share_of(BUFFERS_BYTES) / 2 / MIN_BUFFER_BYTES).max(1);
-        (blocks * stripe::FULL_BLOCK_BYTES).min(READ_BYTES)
+        blocks * stripe::FULL_BLOCK_BYTES
     }
 
     /// How far the page cache is filled ahead of one request.

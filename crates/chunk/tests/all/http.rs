@@ -80,6 +80,34 @@ async fn a_cold_read_prefetches_its_range_in_large_pieces_and_nothing_else() {
 }
 
 #[tokio::test]
+async fn on_flash_only_short_or_repeated_reads_use_the_page_cache() {
+    let fixture = ServerFixture::new().await;
+    *fixture.disk.spins.lock() = Some(false);
+    fixture.server.close().await;
+    let fixture = fixture.restart().await;
+    let (name, body) = (name(1), chunk(&name(1), name(1).blob, 10 << 20));
+    fixture.put(&name, body.clone()).await;
+    let read = async |range: &std::ops::Range<usize>| {
+        let header = format!("bytes={}-{}", range.start, range.end - 1);
+        let get = request("GET", &name).header("range", header);
+        fixture.send(get.body(Full::new(Bytes::new())).unwrap()).await.body
+    };
+    let ranges = [0..1 << 20, 2_100_001..3_200_000, 4_259_560..body.len()];
+    for range in &ranges {
+        assert!(read(range).await.unwrap() == body.slice(range.clone()), "{range:?}");
+    }
+    assert_eq!(*fixture.disk.prefetched.lock(), []);
+
+    // From here on, only reads of the page cache succeed.
+    fixture.disk.cached_bytes.store(u64::MAX, std::sync::atomic::Ordering::SeqCst);
+    fixture.disk.fail(support::disk::DiskCall::Read, support::disk::EIO);
+    for range in [&ranges[2], &(7_000_000..7_500_000)] {
+        assert!(read(range).await.unwrap() == body.slice(range.clone()), "{range:?}");
+    }
+    assert!(read(&(9_000_000..body.len())).await.is_err(), "a first read");
+}
+
+#[tokio::test]
 async fn a_copy_needs_a_new_name_and_outlives_its_source() {
     let fixture = ServerFixture::new().await;
     let (a, b) = (name(1), name(2));

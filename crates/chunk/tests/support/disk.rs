@@ -110,6 +110,9 @@ impl File for FaultyFile {
         check(&self.faults, DiskCall::Read)?;
         self.file.read_at(buf, offset)
     }
+    fn bypass_cache(&self) {
+        self.file.bypass_cache();
+    }
     fn prefetch(&self, range: Range<u64>) {
         self.prefetched.lock().push(range);
     }

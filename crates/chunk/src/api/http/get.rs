@@ -48,7 +48,7 @@ pub(super) async fn get(
         None => 0..total,
     };
     reader.hint_range(range.clone());
-    let piece_bytes = volume.health().buffer_bytes();
+    let piece_bytes = volume.health().buffer_bytes().min(reader.max_read_bytes());
     // A receiver in this process verifies each block while it is in the CPU cache. A socket needs larger writes.
     let is_in_process = request.extensions.get::<InProcessMarker>().is_some();
     let cached_piece_bytes = if is_in_process { FULL_BLOCK_BYTES } else { piece_bytes };

@@ -7,11 +7,24 @@ use crate::{
 };
 use async_trait::async_trait;
 use bytes::Bytes;
-use disk::{File, offload};
+use disk::{DIRECT_ALIGNMENT, File, offload};
 use model::ChunkName;
 use parking_lot::Mutex;
-use std::{io, ops::Range, sync::Arc};
+use std::{
+    io,
+    ops::Range,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+};
 use transport::BUFFERS;
+
+/// On flash, the first read of a range of this length bypasses the page cache.
+const MIN_DIRECT_BYTES: u64 = 1 << 20;
+
+/// Maximum bytes per read of such a range. Nothing reads ahead of it, and each read switches to another thread and back.
+const DIRECT_READ_BYTES: usize = 2 * READ_BYTES;
 
 /// An open chunk.
 #[derive(Clone)]
@@ -20,13 +33,16 @@ pub(super) struct FileReader {
     file: Arc<dyn File>,
     name: ChunkName,
     bytes: u64,
-    /// The part of the hinted range that has not been prefetched.
+    /// The part of the hinted range that has not been prefetched. Empty on flash, where the kernel's read-ahead costs less.
     upcoming: Arc<Mutex<Range<u64>>>,
+    /// Whether the file bypasses the page cache.
+    is_direct: Arc<AtomicBool>,
 }
 
 impl FileReader {
     fn new(shared: &Arc<FileStore>, file: Arc<dyn File>, name: ChunkName, bytes: u64) -> Self {
-        Self { shared: shared.clone(), file, name, bytes, upcoming: Arc::default() }
+        let (upcoming, is_direct) = Default::default();
+        Self { shared: shared.clone(), file, name, bytes, upcoming, is_direct }
     }
 
     /// Opens a chunk; blocking.
@@ -97,21 +113,24 @@ impl FileReader {
     pub(super) fn read_blocking(&self, offset: u64, bytes: usize) -> Result<Bytes, VolumeError> {
         self.shared.health.check()?;
         let remaining = usize::try_from(self.bytes.saturating_sub(offset)).unwrap_or(usize::MAX);
-        let mut buffer = BUFFERS.take(bytes.min(remaining).min(READ_BYTES));
+        let bytes = bytes.min(remaining).min(self.max_read_bytes());
+        let alignment = if self.is_direct.load(Relaxed) { DIRECT_ALIGNMENT } else { 1 };
+        let skipped = offset as usize % alignment;
+        let (start, expected) = (offset - skipped as u64, skipped + bytes);
+        let mut buffer = BUFFERS.take(expected.next_multiple_of(alignment));
         let failed = |e| self.shared.on_read_error(self.name, e);
-        let expected = buffer.as_mut().len();
-        let read = self.file.read_at(buffer.as_mut(), offset).map_err(failed)?;
+        let read = self.file.read_at(buffer.as_mut(), start).map_err(failed)?;
         if read < expected {
             return Err(failed(io::Error::new(
                 io::ErrorKind::UnexpectedEof,
                 format!(
                     "the file ends at byte {}, but should have {} bytes",
-                    offset + read as u64,
+                    start + read as u64,
                     self.bytes
                 ),
             )));
         }
-        Ok(buffer.freeze())
+        Ok(buffer.freeze().slice(skipped..expected))
     }
 }
 
@@ -122,7 +141,18 @@ impl ChunkReader for FileReader {
     }
 
     fn hint_range(&self, range: Range<u64>) {
-        *self.upcoming.lock() = range;
+        if !self.shared.is_flash {
+            *self.upcoming.lock() = range;
+        } else if range.end - range.start >= MIN_DIRECT_BYTES
+            && self.shared.recent_reads.insert(&self.name, range.start)
+            && !self.is_direct.swap(true, Relaxed)
+        {
+            self.file.bypass_cache();
+        }
+    }
+
+    fn max_read_bytes(&self) -> usize {
+        if self.is_direct.load(Relaxed) { DIRECT_READ_BYTES } else { READ_BYTES }
     }
 
     async fn uncache(&self) {
@@ -133,13 +163,14 @@ impl ChunkReader for FileReader {
     }
 
     fn read_cached(&self, offset: u64, bytes: usize) -> Option<Bytes> {
-        self.shared.health.check().ok().filter(|()| self.shared.reads_inline)?;
+        let may_be_cached = self.shared.reads_inline && !self.is_direct.load(Relaxed);
+        self.shared.health.check().ok().filter(|()| may_be_cached)?;
         self.read_page_cache(offset, bytes)
     }
 
     async fn read(&self, offset: u64, bytes: usize) -> Result<Bytes, VolumeError> {
         let reader = self.clone();
-        let bytes = bytes.min(READ_BYTES);
+        let bytes = bytes.min(self.max_read_bytes());
         offload(&*self.shared.disk, move || {
             reader.shared.health.check()?;
             reader.prefetch_for(offset..offset.saturating_add(bytes as u64));

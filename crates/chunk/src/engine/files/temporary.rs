@@ -51,7 +51,7 @@ impl TemporaryChunk {
         self.shared.health.check()?;
         let bufs: Vec<_> = slices.iter().map(|s| IoSlice::new(s)).collect();
         let bytes: usize = slices.iter().map(Bytes::len).sum();
-        let written = match self.shared.writes_uncached && bytes >= MIN_UNCACHED_BYTES {
+        let written = match self.shared.is_flash && bytes >= MIN_UNCACHED_BYTES {
             true => self.file.write_uncached(&bufs, self.bytes),
             false => self.file.write_all_at(&bufs, self.bytes),
         };

@@ -151,6 +151,9 @@ impl File for WatchedFile {
     fn prefetch(&self, range: Range<u64>) {
         self.calls.read(ReadKind::Names, || self.file.prefetch(range));
     }
+    fn bypass_cache(&self) {
+        self.file.bypass_cache();
+    }
     fn write_all_at(&self, bufs: &[io::IoSlice<'_>], offset: u64) -> io::Result<()> {
         self.add_unsynced(bufs);
         self.calls.changes.run(|| self.file.write_all_at(bufs, offset))
