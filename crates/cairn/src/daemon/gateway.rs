@@ -51,7 +51,8 @@ pub async fn run(
     let audit = DaemonAudit::open(config.audit)?;
     config.gateway.audit = audit.log.clone();
     let memory = config.gateway.memory.clone();
-    let listeners = GatewayTasks::bind(&config.listeners, true, config.gateway.clone()).await?;
+    let listeners =
+        GatewayTasks::bind(&config.listeners, "--listen", config.gateway.clone()).await?;
     if listeners.is_disabled() {
         return Err(usage!("all APIs of the gateway are disabled: set --listen or --s3-listen"));
     }

@@ -93,21 +93,18 @@ pub struct GatewayTasks {
     runs_jobs: bool,
     console_url: Option<String>,
     wants_console: bool,
-    /// Whether the gateway is a process of its own.
-    is_separate: bool,
     pub endpoints: GatewayUrls,
 }
 
 impl GatewayTasks {
-    /// Binds the listeners. `is_separate` is false for the gateway of a server.
+    /// Binds the listeners. `swift_flag` is the flag for Swift's address.
     ///
     /// Call it after the process has bound its other ports: one of them may be S3's default.
     pub async fn bind(
         addresses: &ListenAddresses,
-        is_separate: bool,
+        swift_flag: &str,
         settings: Config,
     ) -> anyhow::Result<Self> {
-        let swift_flag = if is_separate { "--listen" } else { "--swift-listen" };
         for reason in settings.s3.default_cors.iter().flat_map(|cors| cors.unmatchable_values()) {
             tracing::warn!("--s3-cors-origin (cors_origins): {reason}");
         }
@@ -118,7 +115,6 @@ impl GatewayTasks {
             runs_jobs: addresses.s3.is_some(),
             console_url: addresses.console_url.clone(),
             wants_console: addresses.console.is_some(),
-            is_separate,
             endpoints,
         };
         let mut wanted = APIS.map(|api| WantedListener::of(api, addresses, swift_flag));
@@ -242,7 +238,7 @@ impl GatewayTasks {
     /// Serves until stopped. The task finishes after the last request.
     pub fn start(self, gateway: &Gateway, stop: &StopSignal) -> JoinHandle<()> {
         let mut tasks = JoinSet::new();
-        let (name, is_separate) = (self.name(), self.is_separate);
+        let name = self.name();
         let reporting_gateway = (!self.is_disabled()).then(|| gateway.clone());
         if !self.is_disabled() {
             tasks.spawn(report_key_uses(gateway.clone(), stop.wait()));
@@ -292,9 +288,7 @@ impl GatewayTasks {
         let finished = async move { while tasks.join_next().await.is_some() {} };
         tokio::spawn(async move {
             match reporting_gateway {
-                Some(gateway) => {
-                    gateway.report_activity(&name, is_separate, Box::pin(finished)).await
-                }
+                Some(gateway) => gateway.report_activity(&name, Box::pin(finished)).await,
                 None => finished.await,
             }
         })

@@ -103,7 +103,7 @@ pub async fn run(
     config.gateway.audit = audit.log.clone();
     let memory = config.gateway.memory.clone();
     let gateway_tasks =
-        GatewayTasks::bind(&config.listeners, false, config.gateway.clone()).await?;
+        GatewayTasks::bind(&config.listeners, "--swift-listen", config.gateway.clone()).await?;
     process::watch_memory(memory.clone());
 
     // Calls from this process to itself bypass the network, whichever of its addresses they use.

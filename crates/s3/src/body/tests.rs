@@ -1,5 +1,6 @@
 use super::*;
 use crate::signature::tests::signed_request;
+use md5::Digest;
 use proptest::{collection::vec, prelude::*, sample::Index};
 
 const UNSIGNED: BodyFraming = BodyFraming::Chunks { chain: None, trailers: true };

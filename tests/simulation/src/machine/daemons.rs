@@ -274,7 +274,7 @@ impl Machine {
             serve(ListenerKind::Swift, SimListener::bind(PORT).await.map_err(boxed_message)?);
         let s3 = serve(ListenerKind::S3, SimListener::bind(S3_PORT).await.map_err(boxed_message)?);
         let jobs = jobs::run(gateway.clone(), self.name().to_owned(), sites::jobs(gateway.clone()));
-        let reports = gateway.report_activity(self.name(), true, Box::pin(pending::<()>()));
+        let reports = gateway.report_activity(self.name(), Box::pin(pending::<()>()));
         tokio::join!(swift, s3, links, jobs, reports);
         Ok(())
     }
