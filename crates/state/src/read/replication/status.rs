@@ -25,7 +25,7 @@ pub(super) fn source_status(
     let container = container::existing(view, id)?;
     let queue = Queue::read(view, id)?;
     let identity = identity(view, (id, &container), 0)?;
-    let PartitionRecord { log_time, clock, .. } = PartitionRecord::read(view)?;
+    let PartitionRecord { log_time, clock, feature_level, .. } = PartitionRecord::read(view)?;
 
     let rule = ReplicationRule::new(record.remote.clone(), record.bucket.clone(), String::new());
     let mut status = ReplicationStatus::new(container.account, container.name, rule);
@@ -35,7 +35,10 @@ pub(super) fn source_status(
     status.versioning = container.versioning;
     status.lock = container.lock;
     status.warnings = kv::sites::bucket(view, id)?.warnings;
-    status.superseded = superseded::read(view, id)?;
+    // The excerpt from a node of 0.5 does not cover this record.
+    if feature_level >= model::level::RENAMES {
+        status.superseded = superseded::read(view, id)?;
+    }
     status.queued = queue.pending.length;
     status.failed = queue.failed.length;
     if status.paused.is_none() {
