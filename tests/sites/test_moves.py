@@ -121,3 +121,22 @@ def test_an_object_is_kept_if_it_moves_again_far_behind_in_the_queue(mirrored):
 
     eventually(is_deleted, 60)
     assert kept(b, replication(b, "status", "--all")) == {"large": OBJECTS["large"]}
+
+
+@pytest.mark.long
+def test_what_a_long_queue_makes_the_replica_keep_is_deleted_while_it_is_still_long(mirrored):
+    a, b, admin = mirrored
+    b.cairn("bucket", "set", "new", "-a", ACCOUNT, "--quota", "10")
+    for number in range(3100):
+        admin.s3.put_object(Bucket="new", Key=str(number), Body=b"more than the quota")
+    admin.s3.copy_object(Bucket="new", Key="large", CopySource="old/large")
+    for name in "large", "unrelated":
+        admin.s3.delete_object(Bucket="old", Key=name)
+    wait_for_names(at(b, admin), ["blue", "green", "small"])
+
+    def keeps_only_the_moved_object():
+        admin.s3.put_object(Bucket="old", Key="other", Body=b"")
+        stores = replication(b, "status", "--all")["kept"]
+        assert [row["name"] for it in stores for row in b.rows("object", "list", it, "-a", ".cairn")] == ["large"]
+
+    eventually(keeps_only_the_moved_object, 180)

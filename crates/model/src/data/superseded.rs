@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 const MAX_LATEST: usize = 64;
 
 /// What an object has in common with its copies, also with those that have other parts or another key.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Fingerprint {
     /// The size of the plaintext, in bytes.
     pub size: u64,

@@ -10,6 +10,7 @@ use model::{
     ReplicaStatus, Usage,
 };
 use replication::wire::Kept;
+use std::collections::HashSet;
 
 /// Maximum number of objects that one call deletes.
 const MAX_RELEASED: usize = 1000;
@@ -85,11 +86,20 @@ impl<'a> KeptObjects<'a> {
     /// Deletes objects that match none of the `unsent` ones, and the store with the last.
     pub async fn release(&self, unsent: &[Fingerprint]) -> Result<Kept, Error> {
         let system: AccountName = SYSTEM_ACCOUNT.parse()?;
+        let sizes: HashSet<u64> = unsent.iter().map(|data| data.size).collect();
+        let unsent: HashSet<&Fingerprint> = unsent.iter().collect();
+        // This is `Fingerprint::may_equal`, for long lists.
+        let is_unsent = |data: Fingerprint| match data.md5 {
+            Some(_) => {
+                unsent.contains(&data) || unsent.contains(&Fingerprint { md5: None, ..data })
+            }
+            None => sizes.contains(&data.size),
+        };
         let mut entries = self.client.list_objects(&system, &self.store).versions(true).entries();
         let (mut surplus, mut kept) = (Vec::new(), Kept::Nothing);
         while let Some(entry) = entries.try_next().await? {
             let data = Fingerprint { size: entry.size, md5: entry.md5 };
-            if !entry.marker && unsent.iter().any(|other| other.may_equal(data)) {
+            if !entry.marker && is_unsent(data) {
                 kept = Kept::Objects;
             } else if surplus.len() < MAX_RELEASED {
                 surplus.push((entry.name, Which::Number(entry.version)));

@@ -3,7 +3,10 @@
 //! Names with small changes share their requests. A name with a large version, or with more than a page of versions, is
 //! sent alone. If the queue knows a name's lowest changed version, the older ones are not read.
 
-use super::transfer::{Failures, ReplicaWriter, Step};
+use super::{
+    moves::Removal,
+    transfer::{Failures, ReplicaWriter, Step},
+};
 use crate::bucket::target::{JobError, SendError, SendOutcome, Source};
 use futures::{
     StreamExt,
@@ -83,7 +86,8 @@ async fn send_together(
         batched.push(is_batched.then_some(name));
         if is_batched {
             timelines.extend(timelines_to_send(versions, &planned));
-            removed.extend(current.filter(|current| is_removed(current, &planned)));
+            let entry = current.filter(|current| is_removed(current, &planned));
+            removed.extend(entry.map(|entry| Removal { entry, successor: latest(versions) }));
             steps.extend(planned);
         }
     }
@@ -97,6 +101,10 @@ async fn send_together(
 
 fn current_with_data(stored: &Page) -> Option<Entry> {
     stored.entries.iter().find(|entry| entry.current.is_some() && entry.has_data()).cloned()
+}
+
+fn latest(versions: &[VersionDetails]) -> Option<Version> {
+    versions.iter().find(|details| details.entry.latest).map(|details| details.entry.version)
 }
 
 fn is_removed(entry: &Entry, steps: &[Step]) -> bool {
@@ -141,8 +149,7 @@ async fn send_alone(writer: ReplicaWriter<'_>, change: &Change) -> Result<(), Se
     while !planner.is_done_down_to(change.lowest) && !failures.has_stopped(name) {
         let below = planner.below();
         let page = versions_of(source, change, below, false, limit).await?;
-        let has_current =
-            planner.has_current() || page.versions.iter().any(|details| details.entry.latest);
+        let has_current = planner.has_current() || latest(&page.versions).is_some();
         // The current version may have moved to a page that is already done. The replica must not lose its own then.
         let seems_deleted = below.is_some() && page.next.is_none() && !has_current;
         if seems_deleted && !versions_of(source, change, None, true, 0).await?.versions.is_empty() {
@@ -153,7 +160,9 @@ async fn send_alone(writer: ReplicaWriter<'_>, change: &Change) -> Result<(), Se
         current = current.or(current_with_data(&stored[0]));
         let steps = plan(source, &mut planner, &page.versions, truncated, stored.remove(0));
         let timelines = timelines_to_send(&page.versions, &steps);
-        let removed = Vec::from_iter(current.take_if(|current| is_removed(current, &steps)));
+        let entry = current.take_if(|current| is_removed(current, &steps));
+        let successor = latest(&page.versions);
+        let removed = Vec::from_iter(entry.map(|entry| Removal { entry, successor }));
         Box::pin(writer.keep_moved(removed, &mut failures)).await?;
         writer.apply(steps, &mut failures).await?;
         if !failures.has_stopped(name) {

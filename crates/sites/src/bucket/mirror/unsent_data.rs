@@ -7,15 +7,12 @@ use crate::bucket::target::Source;
 use client::{Error, admin::Replication};
 use futures::TryStreamExt;
 use model::{
-    Change, ChangesQuery, ContainerEntry, DetailsQuery, Fingerprint, ObjectName, ReplicationStatus,
-    sites::account_remote,
+    Change, ChangesQuery, ContainerEntry, DetailsQuery, Fingerprint, ObjectEntry, ObjectName,
+    ReplicationStatus, Version, sites::account_remote,
 };
 
 /// The number of names in a request.
 const PAGE: usize = 1000;
-
-/// Maximum number of pages of a bucket's pending names, and of its failed ones.
-const MAX_PAGES: usize = 3;
 
 /// Maximum number of buckets whose queues are read.
 const MAX_QUEUES: usize = 16;
@@ -28,43 +25,51 @@ const NEW_BUCKET_AGE: u64 = 24 * 3600 * 1_000_000;
 
 /// The current version of a queued name, or one that was current a moment ago.
 pub struct UnsentObject {
-    /// The name, if it is known and in the job's own bucket.
-    pub own_name: Option<ObjectName>,
+    /// The name and the version, if they are known and in the job's own bucket.
+    pub own: Option<(ObjectName, Version)>,
     pub data: Fingerprint,
 }
 
 /// The unsent objects of the account, or of the bucket if that is mirrored alone. `None` if there may be others than it
-/// can read.
-pub async fn read(source: &Source) -> Option<Vec<UnsentObject>> {
-    read_account(source).await.unwrap_or_else(|error| {
+/// can read, or if over `max_names` are queued.
+pub async fn read(source: &Source, max_names: usize) -> Option<Vec<UnsentObject>> {
+    read_account(source, max_names).await.unwrap_or_else(|error| {
         tracing::debug!(%error, "cannot read the replication queues of an account");
         None
     })
 }
 
 /// Finds every object that is unsent between the first two readings of the statuses, unless it is sent meanwhile.
-async fn read_account(source: &Source) -> Result<Option<Vec<UnsentObject>>, Error> {
+async fn read_account(
+    source: &Source,
+    max_names: usize,
+) -> Result<Option<Vec<UnsentObject>>, Error> {
     let Some(before) = statuses(source).await? else { return Ok(None) };
     let Some(mut behind) = statuses(source).await? else { return Ok(None) };
     behind.retain(|status| status.queued + status.failed > 0);
-    let is_long = |it: &ReplicationStatus| it.queued.max(it.failed) >= (MAX_PAGES * PAGE) as u64;
-    if behind.len() > MAX_QUEUES || behind.iter().any(is_long) {
+    let names: u64 = behind.iter().map(|status| status.queued + status.failed).sum();
+    if behind.len() > MAX_QUEUES || names > max_names as u64 {
         return Ok(None);
     }
     let mut unsent = Vec::new();
     for status in behind {
         let replication = source.client.replication(&source.account, &status.container);
         let is_own = status.container == source.container;
-        let Some(changes) = queued(&replication).await? else { return Ok(None) };
+        let room = max_names.saturating_sub(unsent.len());
+        let Some(changes) = queued(&replication, room).await? else { return Ok(None) };
         for page in changes.chunks(PAGE) {
-            for (name, data) in current_data(&replication, page).await? {
-                unsent.push(UnsentObject { own_name: is_own.then_some(name), data });
+            for entry in current_versions(&replication, page).await? {
+                let data = Fingerprint { size: entry.size, md5: entry.md5 };
+                unsent.push(UnsentObject {
+                    own: is_own.then_some((entry.name, entry.version)),
+                    data,
+                });
             }
         }
     }
     let Some(after) = statuses(source).await? else { return Ok(None) };
     let Some(superseded) = superseded_between(&before, &after) else { return Ok(None) };
-    unsent.extend(superseded.into_iter().map(|data| UnsentObject { own_name: None, data }));
+    unsent.extend(superseded.into_iter().map(|data| UnsentObject { own: None, data }));
     Ok(Some(unsent))
 }
 
@@ -111,13 +116,13 @@ fn superseded_between(
     Some(superseded)
 }
 
-/// The entries of a queue; `None` if they are too many.
-async fn queued(replication: &Replication) -> Result<Option<Vec<Change>>, Error> {
+/// The entries of a queue; `None` if a list has more than `max_names`.
+async fn queued(replication: &Replication, max_names: usize) -> Result<Option<Vec<Change>>, Error> {
     let mut changes = Vec::new();
     // A name can fail, or become pending again, between two calls.
     'lists: for failed in [true, false, true] {
         let mut query = ChangesQuery { failed, limit: PAGE as u32, ..ChangesQuery::default() };
-        for _ in 0..MAX_PAGES {
+        for _ in 0..=max_names / PAGE {
             let page = replication.changes(&query).await?;
             query.after = page.get(PAGE - 1).map(|last| (last.since, last.name.clone()));
             changes.extend(page);
@@ -132,20 +137,17 @@ async fn queued(replication: &Replication) -> Result<Option<Vec<Change>>, Error>
     Ok(Some(changes))
 }
 
-async fn current_data(
+async fn current_versions(
     replication: &Replication,
     changes: &[Change],
-) -> Result<Vec<(ObjectName, Fingerprint)>, Error> {
+) -> Result<Vec<ObjectEntry>, Error> {
     let names = changes.iter().map(|change| change.name.clone()).collect();
     let mut query = DetailsQuery { names, current: true, ..DetailsQuery::default() };
     let mut found = Vec::new();
     loop {
         let page = replication.details(&query).await?;
-        for entry in page.versions.into_iter().map(|details| details.entry) {
-            if !entry.marker {
-                found.push((entry.name, Fingerprint { size: entry.size, md5: entry.md5 }));
-            }
-        }
+        let entries = page.versions.into_iter().map(|details| details.entry);
+        found.extend(entries.filter(|entry| !entry.marker));
         query.after = page.next;
         if query.after.is_none() {
             return Ok(found);
