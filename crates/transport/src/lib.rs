@@ -45,7 +45,8 @@ mod volume_queue;
 pub use app::{
     App, Health, PeerAddress, PlaintextMarker, Warnings,
     listen::{
-        Listener, MAX_CONNECTIONS, accept, limit_connections, read_buffer_bytes, serve, serve_tcp,
+        Listener, MAX_CONNECTIONS, MIN_BUFFER_BYTES, accept, limit_connections, read_buffer_bytes,
+        serve, serve_tcp,
     },
 };
 pub use authenticator::{

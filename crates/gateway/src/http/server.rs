@@ -118,7 +118,7 @@ pub struct ListenerSettings {
 const BUFFER_BYTES: usize = 256 * 1024;
 
 /// The default of rustls for the encrypted bytes that may wait for the socket.
-const MIN_TLS_WRITE_BYTES: usize = 64 * 1024;
+const TLS_WRITE_BYTES: usize = 64 * 1024;
 
 /// The maximum size of a request's headers. It is small because any client can send unfinished headers on thousands of
 /// connections.
@@ -171,9 +171,9 @@ async fn serve_connection<C: ClientConnection, A, F>(
         }
         Some(tls) => {
             // Without larger buffers, rustls makes a system call for every 4 KiB that it reads, and every 64 KiB that it writes.
-            let buffer_bytes = transport::read_buffer_bytes(BUFFER_BYTES);
-            let stream = BufReader::with_capacity(buffer_bytes / 4, stream);
-            let write_bytes = Some(buffer_bytes.max(MIN_TLS_WRITE_BYTES));
+            let (_, tls_bytes) = buffer_bytes(true);
+            let stream = BufReader::with_capacity(tls_bytes / 2, stream);
+            let write_bytes = Some(TLS_WRITE_BYTES + tls_bytes / 2);
             let accepting =
                 tls.acceptor().accept_with(stream, |tls| tls.set_buffer_limit(write_bytes));
             match tokio::time::timeout(idle_timeout, accepting).await {
@@ -204,6 +204,13 @@ async fn serve_connection<C: ClientConnection, A, F>(
     if is_still_sending && let Ok(stream) = returned.await {
         linger::close(stream, idle_timeout).await;
     }
+}
+
+/// Divides a new connection's share of the memory between the buffers of HTTP and those of TLS.
+fn buffer_bytes(uses_tls: bool) -> (usize, usize) {
+    let share = transport::read_buffer_bytes(BUFFER_BYTES);
+    let of_http = if uses_tls { (share / 2).max(transport::MIN_BUFFER_BYTES) } else { share };
+    (of_http, share - of_http)
 }
 
 /// Serves a connection's requests in order. A handler that is not ready at its first poll moves to its own task. If the
@@ -280,7 +287,7 @@ where
     let served = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(idle_timeout)
-        .max_buf_size(transport::read_buffer_bytes(BUFFER_BYTES))
+        .max_buf_size(buffer_bytes(settings.tls.is_some()).0)
         .max_header_size(MAX_HEADER_BYTES)
         .max_headers(MAX_HEADERS)
         .title_case_headers(settings.title_case)

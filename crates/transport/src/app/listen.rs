@@ -48,8 +48,8 @@ const MEMORY_PER_CONNECTION: u64 = 160 << 10;
 /// larger limits, so all buffers can take four times as much.
 const BUFFER_MEMORY_DIVISOR: u64 = 32;
 
-/// Holds the headers of any request that S3 allows.
-const MIN_BUFFER_BYTES: usize = 16 << 10;
+/// The smallest read buffer. It holds the headers of any request that S3 allows.
+pub const MIN_BUFFER_BYTES: usize = 16 << 10;
 
 static PROCESS_LIMITS: OnceLock<ProcessLimits> = OnceLock::new();
 
