@@ -105,6 +105,9 @@ pub async fn run(context: &ObjectContext, args: GetArgs) -> anyhow::Result<()> {
     let mut progress = TransferProgress::new(context.output, object.as_str(), length);
     let mut bytes = 0u64;
     while let Some(block) = blocks.next().await {
+        if block.is_err() {
+            sink.flush_in_place().await;
+        }
         let block = block?;
         let written = sink.write(&block).await;
         written.with_context(|| format!("cannot write {}", file.display()))?;

@@ -65,6 +65,13 @@ impl DownloadSink {
         }
     }
 
+    /// Passes on the readable start of an object whose download has failed. That failure is the one to report.
+    pub async fn flush_in_place(&mut self) {
+        if let Self::InPlace { file, .. } = self {
+            file.flush().await.ok();
+        }
+    }
+
     /// Flushes the output and gives a file its final name. Call it once all bytes are verified.
     pub async fn finish(self) -> anyhow::Result<()> {
         match self {
