@@ -119,6 +119,7 @@ pub async fn run(
         Box::pin(declared.apply(&client, &keys, &config.gateway, false)).await?;
         audit.start_uploads(&client);
         started.get_or_init(|| ());
+        gateway.register_as_separate();
         let mut ready = ReadyReport::new("gateway", admin_address, PathBuf::new());
         ready.declared_key = Box::pin(declared.working_access_key(&client)).await;
         ready.endpoints = endpoints;

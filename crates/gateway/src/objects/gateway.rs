@@ -149,18 +149,21 @@ impl Gateway {
     }
 
     /// Reports the requests, and any stall of them, to the cluster under the gateway's `name`. Returns within two
-    /// seconds after `stop` completes. The cluster misses a `separate` gateway, which is a process of its own, if it ends
-    /// in another way.
+    /// seconds after `stop` completes.
     #[boxed::boxed]
-    pub async fn report_activity(&self, name: &str, separate: bool, stop: BoxFuture<'static, ()>) {
+    pub async fn report_activity(&self, name: &str, stop: BoxFuture<'static, ()>) {
         tokio::select! {
             biased;
             () = activity_reports::run(&self.activity, &self.client, &self.env, name, stop) => {}
-            () = self.watchdog.run(&self.activity, &self.client, name, separate) => {}
+            () = self.watchdog.run(&self.activity, &self.client, name) => {}
         }
-        if separate {
-            Watchdog::report_stop(&self.client, name).await;
-        }
+        self.watchdog.report_stop(&self.client, name).await;
+    }
+
+    /// From now on the cluster misses this gateway, unless [`Self::report_activity`] is stopped. For a gateway that is a
+    /// process of its own, once it has started: a failed start must not end the warning about an earlier death.
+    pub fn register_as_separate(&self) {
+        self.watchdog.register_as_separate();
     }
 
     /// Checks that the cluster is at the feature level that the gateway needs.

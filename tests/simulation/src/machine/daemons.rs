@@ -274,6 +274,7 @@ impl Machine {
             serve(ListenerKind::Swift, SimListener::bind(PORT).await.map_err(boxed_message)?);
         let s3 = serve(ListenerKind::S3, SimListener::bind(S3_PORT).await.map_err(boxed_message)?);
         let jobs = jobs::run(gateway.clone(), self.name().to_owned(), sites::jobs(gateway.clone()));
+        gateway.register_as_separate();
         let reports = gateway.report_activity(self.name(), Box::pin(pending::<()>()));
         tokio::join!(swift, s3, links, jobs, reports);
         Ok(())

@@ -6,7 +6,7 @@ use model::GatewayChecks;
 use operator::{ClientExt, GatewayFault, GatewayReport};
 use parking_lot::Mutex;
 use std::{
-    sync::atomic::{AtomicU64, Ordering::Relaxed},
+    sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     time::Duration,
 };
 use tokio::{
@@ -37,6 +37,7 @@ pub struct Watchdog {
     leader_answered_at: Mutex<Option<Instant>>,
     /// Grows while requests advance.
     request_steps: AtomicU64,
+    is_separate: AtomicBool,
 }
 
 #[derive(Default)]
@@ -81,13 +82,20 @@ impl Watchdog {
     }
 
     /// Runs until it is dropped.
-    pub async fn run(&self, requests: &Recorder, client: &Client, name: &str, separate: bool) {
-        let reports = self.report(client, name, separate);
-        futures::future::join(self.check(requests, client), reports).await;
+    pub async fn run(&self, requests: &Recorder, client: &Client, name: &str) {
+        futures::future::join(self.check(requests, client), self.report(client, name)).await;
     }
 
-    /// Tells the metadata nodes not to miss this separate gateway.
-    pub async fn report_stop(client: &Client, name: &str) {
+    pub fn register_as_separate(&self) {
+        self.is_separate.store(true, Relaxed);
+        self.changed.notify_one();
+    }
+
+    /// Tells the metadata nodes not to miss this gateway.
+    pub async fn report_stop(&self, client: &Client, name: &str) {
+        if !self.is_separate.load(Relaxed) {
+            return;
+        }
         let report = GatewayReport { separate: true, stopped: true, ..GatewayReport::default() };
         let _ = timeout(STOP_TIMEOUT, client.cluster().report_gateway(name, report)).await;
     }
@@ -137,7 +145,7 @@ impl Watchdog {
         self.changed.notify_one();
     }
 
-    async fn report(&self, client: &Client, name: &str, separate: bool) {
+    async fn report(&self, client: &Client, name: &str) {
         let cluster = client.cluster();
         let mut reported_steps = 0;
         loop {
@@ -145,6 +153,7 @@ impl Watchdog {
             let serving = std::mem::replace(&mut reported_steps, steps) != steps;
             let fault = self.state.lock().fault;
             let checks = self.checks.lock().clone();
+            let separate = self.is_separate.load(Relaxed);
             let report = GatewayReport { fault, serving, checks, separate, stopped: false };
             if let Err(error) = cluster.report_gateway(name, report).await {
                 tracing::debug!(%error, "cannot report the state of the gateway");

@@ -25,8 +25,8 @@ pub struct GatewayStatuses {
 }
 
 struct SeparateGateway {
-    /// `None` once it has taken the place of another gateway.
-    first_report: Option<Instant>,
+    /// The first report of the earliest gateway in its place.
+    first_report: Instant,
     last_report: Instant,
     is_retired: bool,
 }
@@ -52,15 +52,15 @@ impl GatewayStatuses {
         });
         let now = Instant::now();
         let mut first_report =
-            gateways.remove(&status.gateway).map_or(Some(now), |known| known.first_report);
+            gateways.remove(&status.gateway).map_or(now, |known| known.first_report);
         // An orchestrator replaces a dead gateway by one with another name.
-        let predecessor = gateways.values_mut().find(|other| {
+        let earlier = gateways.values_mut().filter(|other| {
             let is_silent = other.last_report.elapsed().as_secs() >= LIFETIME_SECONDS;
-            is_silent && !other.is_retired && Some(other.last_report) < first_report
+            is_silent && !other.is_retired && other.last_report < first_report
         });
-        if let Some(predecessor) = predecessor {
+        if let Some(predecessor) = earlier.max_by_key(|other| other.last_report) {
             predecessor.is_retired = true;
-            first_report = None;
+            first_report = predecessor.first_report;
         }
         if gateways.len() < MAX_REPORTS {
             let gateway =
@@ -119,8 +119,19 @@ mod tests {
         assert_eq!(missed(&statuses), ["a", "b"]);
         for _ in 0..2 {
             report(&statuses, "new", false);
-            assert_eq!(missed(&statuses), ["b"]);
+            assert_eq!(missed(&statuses), ["a"]);
         }
+        for name in ["dies at once", "next"] {
+            advance(Duration::from_secs(1)).await;
+            report(&statuses, name, false);
+        }
+        for _ in 0..5 {
+            advance(Duration::from_secs(8)).await;
+            for name in ["next", "new", "c", "running"] {
+                report(&statuses, name, false);
+            }
+        }
+        assert!(missed(&statuses).is_empty(), "the place of a has passed through two gateways");
         advance(FORGOTTEN_AFTER).await;
         assert!(statuses.absent().is_empty());
     }
