@@ -55,8 +55,10 @@ pub fn change(report: &Report, host: &str, now: u64) -> Alert {
     }
     let mut body = body(host, report.state.text(), &lines, now);
     body["state"] = json!(report.state);
-    body["next"] = json!(report.next);
-    body["findings"] = json!(most_important(report.steps()));
+    let findings = most_important(report.steps());
+    let first_step = findings.iter().find_map(|finding| finding.step.as_ref());
+    body["next"] = json!(report.next.as_ref().or(first_step));
+    body["findings"] = json!(findings);
     let priority = match report.state {
         State::Healthy | State::Attention => 3,
         State::Degraded => 4,
