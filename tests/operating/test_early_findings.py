@@ -311,9 +311,11 @@ def test_a_separate_gateway_is_missed_unless_it_was_told_to_stop(tmp_path):
         stopped.stop()
         killed.kill()
         wait_until("the dead gateway is missed", silent, pause=2)
-        assert len(silent()) == 1
+        start()
+        assert len(silent()) == 1, "another gateway does not serve its clients"
+        assert b"no gateway typo:1" in cluster.root.run("cluster", "forget-gateway", "typo:1").stderr
         cluster.root.cli("cluster", "status", "--check")
-        follow(cluster.root, "gateway_silent", by_hand=start, says="another gateway in its place")
+        follow(cluster.root, "gateway_silent")
 
 
 def test_jobs_that_no_gateway_takes():

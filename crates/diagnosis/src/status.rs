@@ -52,7 +52,7 @@ pub struct NodeFacts {
     pub gateway_checks: BTreeMap<String, model::GatewayChecks>,
     /// The separate gateways whose reports have ceased, with the seconds since the last one.
     pub silent_gateways: BTreeMap<String, u64>,
-    /// The separate gateways that were told to stop, or have been replaced.
+    /// The separate gateways that were told to stop, or forgotten.
     pub retired_gateways: Vec<String>,
     /// How long it has been running.
     pub uptime_seconds: u64,

@@ -92,6 +92,25 @@ impl Cluster {
         .await
     }
 
+    /// Ends the warning about a separate gateway that is gone for good. `gateway` is its host and first port.
+    ///
+    /// # Errors
+    /// No metadata node that responds knows the gateway, or the caller may not change the cluster's members.
+    #[boxed]
+    pub async fn forget_gateway(&self, gateway: &str) -> Result<(), Error> {
+        let mut outcome = Err(Error::unavailable("the cluster has no metadata node"));
+        for node in &self.cached_map().await?.nodes {
+            let send = |channel| async move {
+                let request = v1::ForgetGatewayRequest { gateway: gateway.to_owned() };
+                UpkeepClient::new(channel).forget_gateway(request).await
+            };
+            let result = self.metadata.attempt(&node.address, self.status_deadline(), &send).await;
+            // One node's word overrules the others.
+            outcome = outcome.or(result.map(drop).map_err(|failure| failure.error.into()));
+        }
+        outcome
+    }
+
     /// Whether a gateway's fault is its own, so that its clients would fare better at another gateway.
     #[doc(hidden)]
     #[boxed]

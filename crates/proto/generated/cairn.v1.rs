@@ -5164,7 +5164,7 @@ pub struct NodeStatus {
     /// Why the receivers of the node's alerts and heartbeats keep failing; one entry for each that does.
     #[prost(string, repeated, tag = "70")]
     pub alert_failures: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// The separate gateways that have reported to the node within a day, but not lately.
+    /// The separate gateways that have reported to the node, but not lately.
     #[prost(message, repeated, tag = "71")]
     pub absent_gateways: ::prost::alloc::vec::Vec<AbsentGateway>,
 }
@@ -5343,7 +5343,7 @@ pub struct AbsentGateway {
     /// The age of its last report.
     #[prost(uint64, tag = "2")]
     pub seconds: u64,
-    /// Whether it was told to stop, or another gateway has started in its place.
+    /// Whether it was told to stop, or an operator has had it forgotten.
     #[prost(bool, tag = "3")]
     pub retired: bool,
 }
@@ -9013,6 +9013,12 @@ pub struct SetWorkerResponse {
     pub setting: ::core::option::Option<WorkerSetting>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ForgetGatewayRequest {
+    /// The gateway's host and first port.
+    #[prost(string, tag = "1")]
+    pub gateway: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ConfirmClockRequest {
     #[prost(bytes = "vec", tag = "1")]
     pub request_id: ::prost::alloc::vec::Vec<u8>,
@@ -9412,6 +9418,17 @@ pub mod upkeep_client {
                 request.into_request(),
             )
         }
+        /// Ends the warning about a separate gateway that is gone for good. The client calls every node.
+        pub fn forget_gateway(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ForgetGatewayRequest>,
+        ) -> UnaryCall<'_, super::Empty> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/ForgetGateway",
+                request.into_request(),
+            )
+        }
         /// Counts the time that the clock has skipped as passed. Served by the partition's leader.
         pub fn confirm_clock(
             &mut self,
@@ -9568,6 +9585,11 @@ pub mod upkeep_server {
             &self,
             request: tonic::Request<super::SetMinParityRequest>,
         ) -> tonic::Result<tonic::Response<super::Empty>>;
+        /// Ends the warning about a separate gateway that is gone for good. The client calls every node.
+        async fn forget_gateway(
+            &self,
+            request: tonic::Request<super::ForgetGatewayRequest>,
+        ) -> tonic::Result<tonic::Response<super::Empty>>;
         /// Counts the time that the clock has skipped as passed. Served by the partition's leader.
         async fn confirm_clock(
             &self,
@@ -9680,6 +9702,9 @@ pub mod upkeep_server {
                 }
                 "/cairn.v1.Upkeep/SetMinParity" => {
                     call.unary(|service, request| service.set_min_parity(request))
+                }
+                "/cairn.v1.Upkeep/ForgetGateway" => {
+                    call.unary(|service, request| service.forget_gateway(request))
                 }
                 "/cairn.v1.Upkeep/ConfirmClock" => {
                     call.unary(|service, request| service.confirm_clock(request))
@@ -13573,6 +13598,7 @@ crate::rpc::impl_payload!(FindDeletionResponse);
 crate::rpc::impl_payload!(FinishRecoveryRequest);
 crate::rpc::impl_payload!(FlushContainerRequest);
 crate::rpc::impl_payload!(FlushResponse);
+crate::rpc::impl_payload!(ForgetGatewayRequest);
 crate::rpc::impl_payload!(GatewayStatus);
 crate::rpc::impl_payload!(GenerateDataKeyRequest);
 crate::rpc::impl_payload!(GetAccountUsageRequest);

@@ -1086,6 +1086,13 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 decode: decode::<crate::v1::SetMinParityRequest>,
             },
             Rpc {
+                name: "ForgetGateway",
+                right: Right::Cluster,
+                action: Action::CairnForgetGateway,
+                effect: Effect::Settings,
+                decode: decode::<crate::v1::ForgetGatewayRequest>,
+            },
+            Rpc {
                 name: "ConfirmClock",
                 right: Right::Cluster,
                 action: Action::CairnConfirmClock,
@@ -1931,6 +1938,7 @@ impl ResourceNames for crate::v1::FlushContainerRequest {
         Some(&self.container)
     }
 }
+impl ResourceNames for crate::v1::ForgetGatewayRequest {}
 impl ResourceNames for crate::v1::GatewayStatus {}
 impl ResourceNames for crate::v1::GenerateDataKeyRequest {
     fn account(&self) -> Option<&str> {
@@ -2448,7 +2456,8 @@ macro_rules! impl_for_requests_without_extra_checks {
         $crate::v1::FindContainersRequest {} impl $name for
         $crate::v1::FindDeletionRequest {} impl $name for
         $crate::v1::FinishRecoveryRequest {} impl $name for
-        $crate::v1::FlushContainerRequest {} impl $name for $crate::v1::GatewayStatus {}
+        $crate::v1::FlushContainerRequest {} impl $name for
+        $crate::v1::ForgetGatewayRequest {} impl $name for $crate::v1::GatewayStatus {}
         impl $name for $crate::v1::GenerateDataKeyRequest {} impl $name for
         $crate::v1::GetAccountUsageRequest {} impl $name for
         $crate::v1::GetDocumentRequest {} impl $name for $crate::v1::GetKmsKeyRequest {}

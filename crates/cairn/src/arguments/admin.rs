@@ -68,6 +68,16 @@ again from another copy, or delete it to clear the problem.
 
 Example: cairn cluster lost")]
     Lost,
+    /// End the warning about a separate gateway that is gone for good
+    #[command(after_help = "\
+A gateway that is stopped with SIGTERM or Ctrl-C causes no warning. A forgotten gateway is watched
+again as soon as it reports.
+
+Example: cairn cluster forget-gateway web3:9000")]
+    ForgetGateway {
+        /// The gateway's host and port, as `cairn status` names it
+        gateway: String,
+    },
     /// Enable the features of a new release, once every daemon runs it
     #[command(after_help = "\
 Until you run this command, a new release writes only data that the previous release can read.

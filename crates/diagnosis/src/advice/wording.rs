@@ -498,9 +498,11 @@ impl Finding {
             }
             Self::GatewaySilent { gateway, seconds } => {
                 let text = format!("gateway {gateway} has not reported for {}: it is dead, frozen or cut off", format_duration(*seconds));
-                Wording::new("gateway", text).step(
-                    "start it again, or another gateway in its place; if it is gone for good, this warning ends after a day",
-                )
+                let gateway = shell_word(gateway);
+                Wording::new("gateway", text).step(text!(
+                    Say "check its machine and restart it; if it is gone for good, run ",
+                    Run "cluster forget-gateway {gateway}"
+                ))
             }
             Self::GatewayAuditLogFailing { gateway, reason } => Wording::new("audit", format!("gateway {gateway}: {reason}"))
                 .step(audit_log_step("gateway")),

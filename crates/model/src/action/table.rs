@@ -201,6 +201,7 @@ actions! {
     CairnFindContainers "cairn:FindContainers" cairn(Service);
     CairnFinishRecovery "cairn:FinishRecovery" cairn(Service);
     CairnFlushAccount "cairn:FlushAccount" cairn(Service);
+    CairnForgetGateway "cairn:ForgetGateway" cairn(Service);
     CairnGetActivity "cairn:GetActivity" cairn(Service);
     CairnGetIdentity "cairn:GetIdentity" cairn(Service);
     CairnGetKmsKey "cairn:GetKmsKey" cairn(Service);

@@ -30,6 +30,7 @@ meta::calls! {
     get_upkeep in workers: GetUpkeepRequest => UpkeepReport;
     report_vault in workers: VaultStatus => Empty;
     report_gateway in workers: GatewayStatus => Empty;
+    forget_gateway in workers: ForgetGatewayRequest => Empty;
     report_remotes in workers: ReportRemotesRequest => Empty;
     report_links in workers: LinkReport => Empty;
     report_workers in workers: ReportWorkersRequest => ReportWorkersResponse;

@@ -48,6 +48,15 @@ pub(crate) async fn report_gateway(
     Ok(v1::Empty {})
 }
 
+pub(crate) async fn forget_gateway(
+    services: &Services,
+    message: v1::ForgetGatewayRequest,
+) -> Result<v1::Empty, RequestError> {
+    services.node.reports.gateways.forget(&message.gateway)?;
+    services.node.workers.idle.note_activity();
+    Ok(v1::Empty {})
+}
+
 pub(crate) async fn report_remotes(
     services: &Services,
     message: v1::ReportRemotesRequest,

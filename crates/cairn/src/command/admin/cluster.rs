@@ -5,7 +5,7 @@ use crate::{
     arguments::{ClusterAction, ClusterCommand},
     command::common::{jobs::JobTotals, readiness, session, waiting},
     failure::Exit,
-    output::{Output, Table, time, words},
+    output::{Output, Table, printable, time, words},
 };
 use client::{Client, admin::NodeId};
 use diagnosis::{
@@ -165,6 +165,13 @@ async fn run_action(command: ClusterCommand, output: Output) -> anyhow::Result<E
         ClusterAction::Lost => {
             let client = session::open(&command.access, output).await?;
             health::lost(&client, output).await?;
+            return Ok(Exit::Ok);
+        }
+        ClusterAction::ForgetGateway { gateway } => {
+            let client = session::open(&command.access, output).await?;
+            client.cluster().forget_gateway(&gateway).await?;
+            let json = serde_json::json!({"gateway": gateway});
+            output.show(&json, |_| format!("gateway {} is forgotten", printable(&gateway)))?;
             return Ok(Exit::Ok);
         }
         ClusterAction::Upgrade { without: skipped_nodes } => {

@@ -10,9 +10,11 @@ use tokio::time::Instant;
 /// How long a report counts. A gateway repeats it at least every ten seconds.
 const LIFETIME_SECONDS: u64 = 15;
 
-/// The ages of its last report between which a separate gateway is absent.
+/// The age of its last report from which a separate gateway is absent.
 const ABSENT_AFTER: Duration = Duration::from_secs(2 * LIFETIME_SECONDS);
-const FORGOTTEN_AFTER: Duration = Duration::from_hours(24);
+
+/// How long after its last report a retired gateway is remembered.
+const RETIRED_TIME: Duration = Duration::from_hours(24);
 
 const MAX_REPORTS: usize = 1024;
 const MAX_NAME_BYTES: usize = 512;
@@ -25,9 +27,8 @@ pub struct GatewayStatuses {
 }
 
 struct SeparateGateway {
-    /// The first report of the earliest gateway in its place.
-    first_report: Instant,
     last_report: Instant,
+    /// Whether it was told to stop, or an operator has had it forgotten.
     is_retired: bool,
 }
 
@@ -46,27 +47,29 @@ impl GatewayStatuses {
 
     fn record_separate(&self, status: &GatewayStatus) {
         let mut gateways = self.separate.lock();
+        gateways.remove(&status.gateway);
+        // An orchestrator gives each gateway another name.
         let is_full = gateways.len() >= MAX_REPORTS;
         gateways.retain(|_, it| {
-            it.last_report.elapsed() < FORGOTTEN_AFTER && !(is_full && it.is_retired)
+            !it.is_retired || (!is_full && it.last_report.elapsed() < RETIRED_TIME)
         });
-        let now = Instant::now();
-        let mut first_report =
-            gateways.remove(&status.gateway).map_or(now, |known| known.first_report);
-        // An orchestrator replaces a dead gateway by one with another name.
-        let earlier = gateways.values_mut().filter(|other| {
-            let is_silent = other.last_report.elapsed().as_secs() >= LIFETIME_SECONDS;
-            is_silent && !other.is_retired && other.last_report < first_report
-        });
-        if let Some(predecessor) = earlier.max_by_key(|other| other.last_report) {
-            predecessor.is_retired = true;
-            first_report = predecessor.first_report;
-        }
         if gateways.len() < MAX_REPORTS {
             let gateway =
-                SeparateGateway { first_report, last_report: now, is_retired: status.stopped };
+                SeparateGateway { last_report: Instant::now(), is_retired: status.stopped };
             gateways.insert(status.gateway.clone(), gateway);
         }
+    }
+
+    /// Retires a separate gateway, until it reports again.
+    pub fn forget(&self, name: &str) -> Result<(), Error> {
+        let mut gateways = self.separate.lock();
+        let unknown = || {
+            Error::invalid(format!(
+                "no gateway {name} has reported; `cairn status` names the silent ones"
+            ))
+        };
+        gateways.get_mut(name).ok_or_else(unknown)?.is_retired = true;
+        Ok(())
     }
 
     pub(crate) fn recent(&self) -> Vec<GatewayStatus> {
@@ -78,7 +81,7 @@ impl GatewayStatuses {
         let mut absent = Vec::new();
         for (name, gateway) in self.separate.lock().iter() {
             let (age, retired) = (gateway.last_report.elapsed(), gateway.is_retired);
-            if age < FORGOTTEN_AFTER && (retired || age >= ABSENT_AFTER) {
+            if retired || age >= ABSENT_AFTER {
                 let seconds = age.as_secs();
                 absent.push(AbsentGateway { gateway: name.clone(), seconds, retired });
             }
@@ -104,35 +107,24 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_gateway_is_missed_until_it_is_back_or_replaced_unless_it_was_stopped() {
+    async fn a_gateway_is_missed_until_it_is_back_or_forgotten_unless_it_was_stopped() {
         let statuses = GatewayStatuses::default();
-        for name in ["a", "b", "c", "running", "server", "stopped"] {
+        for name in ["a", "b", "server", "stopped"] {
             report(&statuses, name, false);
         }
         report(&statuses, "stopped", true);
         advance(ABSENT_AFTER / 2).await;
         assert!(missed(&statuses).is_empty());
         advance(ABSENT_AFTER / 2).await;
-        report(&statuses, "running", false);
-        assert_eq!(missed(&statuses), ["a", "b", "c"]);
-        report(&statuses, "c", false);
+        report(&statuses, "new", false);
         assert_eq!(missed(&statuses), ["a", "b"]);
-        for _ in 0..2 {
-            report(&statuses, "new", false);
-            assert_eq!(missed(&statuses), ["a"]);
-        }
-        for name in ["dies at once", "next"] {
-            advance(Duration::from_secs(1)).await;
-            report(&statuses, name, false);
-        }
-        for _ in 0..5 {
-            advance(Duration::from_secs(8)).await;
-            for name in ["next", "new", "c", "running"] {
-                report(&statuses, name, false);
-            }
-        }
-        assert!(missed(&statuses).is_empty(), "the place of a has passed through two gateways");
-        advance(FORGOTTEN_AFTER).await;
-        assert!(statuses.absent().is_empty());
+        report(&statuses, "a", false);
+        statuses.forget("b").unwrap();
+        assert!(missed(&statuses).is_empty() && statuses.forget("unknown").is_err());
+
+        report(&statuses, "b", false);
+        (0..2 * MAX_REPORTS).for_each(|pod| report(&statuses, &pod.to_string(), true));
+        advance(Duration::from_hours(1000)).await;
+        assert_eq!(missed(&statuses), ["a", "b", "new"]);
     }
 }

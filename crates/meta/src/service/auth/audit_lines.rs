@@ -363,6 +363,7 @@ fn target(request: &dyn Any) -> Option<String> {
         SetGoalRequest => m.goal.as_ref()?.policy.clone(),
         ConfirmClockRequest => format!("partition {}", m.partition),
         SetMinParityRequest => m.parity.to_string(),
+        ForgetGatewayRequest => m.gateway.clone(),
         SetWorkerRequest => m.worker.clone(),
         ChangeMembersRequest => m.nodes.join(","),
         AcceptReplicaRequest => format!("{}{}", m.user, discards(m.discard)),
