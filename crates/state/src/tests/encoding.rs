@@ -385,6 +385,8 @@ fn the_samples_write_every_kind_of_record() {
     kinds.extend(super::writers::kinds_written_by_deletions());
     kinds.extend(super::volume_status::after_rollback().memory.0.keys().map(|key| key[0]));
     kinds.extend(super::jobs::with_former_rules().memory.0.keys().map(|key| key[0]));
+    let source = super::replication::renames::with_superseded_data();
+    kinds.extend(source.memory.0.keys().map(|key| key[0]));
     kinds.extend(super::sets::after_samples().memory.0.keys().map(|key| key[0]));
     kinds
         .extend(super::downtimes::after_nights(level::HIGHEST).0.memory.0.keys().map(|key| key[0]));

@@ -3,7 +3,7 @@
 mod details;
 mod healing;
 mod queues;
-mod renames;
+pub(super) mod renames;
 mod replicas;
 mod rollbacks;
 mod sessions;

@@ -1,7 +1,7 @@
 //! The order in which a job gets the names of renamed objects.
 
 use super::*;
-use crate::StoreObject;
+use crate::{StoreObject, kv::RecordKind};
 use model::{Lookup, MovedFrom, Rules, Which};
 
 /// A source whose target has objects under these names.
@@ -140,6 +140,20 @@ fn a_temporary_name_that_is_renamed_in_every_round_does_not_starve() {
         source.settle_all(&source.to_send(100), None);
     }
     assert!(source.replication().complete_up_to > Some(start + 1));
+}
+
+pub(in crate::tests) fn with_superseded_data() -> TestPartition {
+    let mut source = source_with("a");
+    source.change_names("a a");
+    source
+}
+
+#[test]
+fn superseded_data_is_removed_with_the_rule() {
+    let mut source = with_superseded_data();
+    assert_eq!(source.count_records(&[RecordKind::Superseded]), 1);
+    source.audited(set_rule(ReplicationAction::Stop));
+    assert_eq!(source.count_records(&[RecordKind::Superseded]), 0);
 }
 
 #[test]
