@@ -92,7 +92,7 @@ impl Cluster {
         .await
     }
 
-    /// Ends the warning about a separate gateway that is gone for good. `gateway` is its host and first port.
+    /// Ends the warning about a separate gateway that will not return. `gateway` is its host and first port.
     ///
     /// # Errors
     /// No metadata node that responds knows the gateway, or the caller may not change the cluster's members.

@@ -9418,7 +9418,7 @@ pub mod upkeep_client {
                 request.into_request(),
             )
         }
-        /// Ends the warning about a separate gateway that is gone for good. The client calls every node.
+        /// Ends the warning about a separate gateway that will not return. The client calls every node.
         pub fn forget_gateway(
             &mut self,
             request: impl tonic::IntoRequest<super::ForgetGatewayRequest>,
@@ -9585,7 +9585,7 @@ pub mod upkeep_server {
             &self,
             request: tonic::Request<super::SetMinParityRequest>,
         ) -> tonic::Result<tonic::Response<super::Empty>>;
-        /// Ends the warning about a separate gateway that is gone for good. The client calls every node.
+        /// Ends the warning about a separate gateway that will not return. The client calls every node.
         async fn forget_gateway(
             &self,
             request: tonic::Request<super::ForgetGatewayRequest>,

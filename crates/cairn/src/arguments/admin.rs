@@ -68,7 +68,7 @@ again from another copy, or delete it to clear the problem.
 
 Example: cairn cluster lost")]
     Lost,
-    /// End the warning about a separate gateway that is gone for good
+    /// End the warning about a separate gateway that will not return
     #[command(after_help = "\
 A gateway that is stopped with SIGTERM or Ctrl-C causes no warning. A forgotten gateway is watched
 again as soon as it reports.

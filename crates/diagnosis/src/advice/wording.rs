@@ -500,7 +500,7 @@ impl Finding {
                 let text = format!("gateway {gateway} has not reported for {}: it is dead, frozen or cut off", format_duration(*seconds));
                 let gateway = shell_word(gateway);
                 Wording::new("gateway", text).step(text!(
-                    Say "check its machine and restart it; if it is gone for good, run ",
+                    Say "check its machine and restart it; if it will not return, run ",
                     Run "cluster forget-gateway {gateway}"
                 ))
             }
