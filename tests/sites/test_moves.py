@@ -1,5 +1,7 @@
 """An account's replica keeps an object aside if its old name is sent before its new one."""
 
+import uuid
+
 import pytest
 from accounts import ACCOUNT, at, catch_up, replication, set_up
 
@@ -135,7 +137,8 @@ def test_what_a_long_queue_makes_the_replica_keep_is_deleted_while_it_is_still_l
     wait_for_names(at(b, admin), ["blue", "green", "small"])
 
     def keeps_only_the_moved_object():
-        admin.s3.put_object(Bucket="old", Key="other", Body=b"")
+        # A new name, because the replica would keep an overwritten object too.
+        admin.s3.put_object(Bucket="old", Key=str(uuid.uuid4()), Body=b"")
         stores = replication(b, "status", "--all")["kept"]
         assert [row["name"] for it in stores for row in b.rows("object", "list", it, "-a", ".cairn")] == ["large"]
 
