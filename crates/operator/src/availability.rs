@@ -95,7 +95,7 @@ impl Cluster {
     /// Ends the warning about a separate gateway that will not return. `gateway` is its host and first port.
     ///
     /// # Errors
-    /// No metadata node that responds knows the gateway, or the caller may not change the cluster's members.
+    /// No metadata node that responds knows the gateway, or the caller is not an operator.
     #[boxed]
     pub async fn forget_gateway(&self, gateway: &str) -> Result<(), Error> {
         let mut outcome = Err(Error::unavailable("the cluster has no metadata node"));

@@ -8,8 +8,7 @@ use crate::replica::kept::KeptObjects;
 use client::ObjectName;
 use futures::{FutureExt, StreamExt, stream};
 use gateway::{objects::cluster_access::ClusterAccess, s3::site::account_of};
-use model::Fingerprint;
-use model::{DetailsQuery, MAX_STEP_NAMES, ReplicaStatus};
+use model::{DetailsQuery, Fingerprint, MAX_STEP_NAMES, ReplicaStatus};
 use replication::wire::{Kept, Reply};
 
 /// The objects of a request that are linked at once. A small one is copied through memory.

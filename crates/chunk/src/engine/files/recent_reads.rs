@@ -1,4 +1,4 @@
-//! Tells the first read of a part of a chunk from a repeated one, which is worth a place in the page cache.
+//! Tells the first read of a part of a chunk from a repeated one, which goes through the page cache.
 
 use model::ChunkName;
 use std::{
