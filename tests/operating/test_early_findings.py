@@ -310,6 +310,7 @@ def test_a_separate_gateway_is_missed_unless_it_was_told_to_stop(tmp_path):
         time.sleep(10)
         stopped.stop()
         killed.kill()
+        cluster.restart(cluster.nodes())
         wait_until("the dead gateway is missed", silent, pause=2)
         start()
         assert len(silent()) == 1, "another gateway does not serve its clients"

@@ -85,9 +85,9 @@ pub use rules::{StatusResponse, problems, unwritable_reason, write_problems};
 pub use space::{SpaceSample, forecast, forecast_text, space_notes};
 pub use speed::{SpeedCause, clients::across_accounts};
 pub use status::{
-    CopyStatus, DiskStatus, FaultyLink, GatewayWorker, Leaders, LinkFault, NodeFacts, NodeStatus,
-    PolicyUse, RepairStatus, ReplicaStatus, SearchStatus, ShareStatus, VaultStatus, WaitingStatus,
-    leaders,
+    AbsentGateway, CopyStatus, DiskStatus, FaultyLink, GatewayWorker, Leaders, LinkFault,
+    NodeFacts, NodeStatus, PolicyUse, RepairStatus, ReplicaStatus, SearchStatus, ShareStatus,
+    VaultStatus, WaitingStatus, leaders,
 };
 pub use stop::{Objection, StopVerdict};
 pub use survey::{Survey, domain, successor, volumes_in};

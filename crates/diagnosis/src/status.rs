@@ -35,6 +35,19 @@ pub struct NodeStatus {
     pub facts: NodeFacts,
 }
 
+/// A separate gateway whose reports have ceased.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AbsentGateway {
+    /// Its name.
+    pub gateway: String,
+    /// For how long the node has waited for a report.
+    pub seconds: u64,
+    /// Whether it was told to stop, or forgotten.
+    pub retired: bool,
+    /// When the node last heard of it, in microseconds.
+    pub time: u64,
+}
+
 /// What a metadata node knows about itself and about the daemons that report to it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct NodeFacts {
@@ -50,10 +63,8 @@ pub struct NodeFacts {
     pub gateway_workers: Vec<GatewayWorker>,
     /// The gateways' own checks, by the gateway's name.
     pub gateway_checks: BTreeMap<String, model::GatewayChecks>,
-    /// The separate gateways whose reports have ceased, with the seconds since the last one.
-    pub silent_gateways: BTreeMap<String, u64>,
-    /// The separate gateways that were told to stop, or forgotten.
-    pub retired_gateways: Vec<String>,
+    /// The separate gateways whose reports have ceased.
+    pub absent_gateways: Vec<AbsentGateway>,
     /// How long it has been running.
     pub uptime_seconds: u64,
     /// The size of its disk in bytes.

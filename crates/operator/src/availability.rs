@@ -105,7 +105,7 @@ impl Cluster {
                 UpkeepClient::new(channel).forget_gateway(request).await
             };
             let result = self.metadata.attempt(&node.address, self.status_deadline(), &send).await;
-            // One node's word overrules the others.
+            // The latest news overrules what the other nodes know.
             outcome = outcome.or(result.map(drop).map_err(|failure| failure.error.into()));
         }
         outcome

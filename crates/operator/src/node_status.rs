@@ -1,8 +1,9 @@
 //! Converts the message with a metadata node's status.
 
 use diagnosis::{
-    CopyStatus, DiskStatus, FaultyLink, GatewayWorker, LinkFault, NodeFacts, NodeStatus, PolicyUse,
-    RepairStatus, ReplicaStatus, SearchStatus, ShareStatus, VaultStatus, WaitingStatus,
+    AbsentGateway, CopyStatus, DiskStatus, FaultyLink, GatewayWorker, LinkFault, NodeFacts,
+    NodeStatus, PolicyUse, RepairStatus, ReplicaStatus, SearchStatus, ShareStatus, VaultStatus,
+    WaitingStatus,
 };
 use model::{NodeId, PartitionId, VolumeId};
 use proto::v1::{self, link_report::Fault};
@@ -23,11 +24,14 @@ pub(crate) fn node_status(message: v1::NodeStatus) -> NodeStatus {
         // A gateway of 0.5 sends no checks.
         (gateway.gateway.clone(), gateway.checks.clone().unwrap_or_default().into())
     });
-    let (retired, silent): (Vec<_>, Vec<_>) =
-        message.absent_gateways.into_iter().partition(|absent| absent.retired);
+    let absent = |v1::AbsentGateway { gateway, seconds, retired, time }| AbsentGateway {
+        gateway,
+        seconds,
+        retired,
+        time,
+    };
     let facts = NodeFacts {
-        retired_gateways: retired.into_iter().map(|absent| absent.gateway).collect(),
-        silent_gateways: silent.into_iter().map(|it| (it.gateway, it.seconds)).collect(),
+        absent_gateways: message.absent_gateways.into_iter().map(absent).collect(),
         gateway_checks: checks.collect(),
         uptime_seconds: message.uptime_seconds,
         disk_capacity: message.disk_capacity,

@@ -5340,12 +5340,15 @@ pub mod node_status {
 pub struct AbsentGateway {
     #[prost(string, tag = "1")]
     pub gateway: ::prost::alloc::string::String,
-    /// The age of its last report.
+    /// The age of its last report, or the node's uptime if that is less.
     #[prost(uint64, tag = "2")]
     pub seconds: u64,
     /// Whether it was told to stop, or an operator has had it forgotten.
     #[prost(bool, tag = "3")]
     pub retired: bool,
+    /// When the node last heard of it, in microseconds of cluster time.
+    #[prost(uint64, tag = "4")]
+    pub time: u64,
 }
 /// A container that has a storage policy of its own.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -23,7 +23,7 @@ const OWN_ENTRIES: [&str; 7] =
     ["meta", "meta-before-*", "buckets", "volumes", "volumes.json", "volumes.lock", "lock"];
 
 /// The same in the data directory of `cairn meta`, which has the file `node.json`.
-const META_ENTRIES: [&str; 8] = [
+const META_ENTRIES: [&str; 9] = [
     "node.json",
     "log",
     "snapshots",
@@ -32,6 +32,7 @@ const META_ENTRIES: [&str; 8] = [
     "replaced-*",
     "ballast",
     "space-history.json",
+    "gateways.json",
 ];
 
 /// A directory with its lock, which is held until this is dropped.

@@ -14,6 +14,7 @@ use super::{
     registry::ClusterRegistry,
     replica::ReplicaOpener,
     replicas::ReplicaTable,
+    reports::Reports,
     worker_state::{RepairState, WorkerState},
 };
 use crate::{
@@ -131,7 +132,7 @@ impl Node {
                 usage: Default::default(),
                 foreign: Default::default(),
                 activity: Default::default(),
-                reports: Default::default(),
+                reports: Reports::open(seams.disk.clone(), &config.data_dir),
                 started: tokio::time::Instant::now(),
                 process_id: u64::from_le_bytes(seams.random_bytes()),
                 received_peer_set: Mutex::default(),

@@ -1,16 +1,16 @@
-//! What other daemons report to this node. Reports live in memory, and count only for a while.
+//! What other daemons report to this node. Reports count only for a while.
 
 mod gateways;
 pub(crate) mod links;
 mod remotes;
 mod vaults;
 
+use disk::Disk;
 use parking_lot::Mutex;
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, path::Path, sync::Arc, time::Duration};
 use tokio::time::Instant;
 
 /// The reports that a node holds.
-#[derive(Default)]
 pub struct Reports {
     /// Why the receivers of this process's alerts keep failing, by what they get.
     pub alert_failures: Mutex<BTreeMap<&'static str, String>>,
@@ -18,6 +18,18 @@ pub struct Reports {
     pub links: links::LinkReports,
     pub remotes: remotes::RemoteReports,
     pub vaults: vaults::VaultReports,
+}
+
+impl Reports {
+    pub(super) fn open(disk: Arc<dyn Disk>, data_dir: &Path) -> Self {
+        Self {
+            alert_failures: Mutex::default(),
+            gateways: gateways::GatewayStatuses::open(disk, data_dir),
+            links: Default::default(),
+            remotes: Default::default(),
+            vaults: Default::default(),
+        }
+    }
 }
 
 /// The last report for each key, with the time of its arrival. A report counts for `SECONDS`.

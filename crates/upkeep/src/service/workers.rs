@@ -44,7 +44,7 @@ pub(crate) async fn report_gateway(
         // An idle node updates its health gauges rarely. Wake it, so that they show the trouble at once.
         services.node.workers.idle.note_activity();
     }
-    services.node.reports.gateways.record(message)?;
+    services.node.reports.gateways.record(message, services.node.time()).await?;
     Ok(v1::Empty {})
 }
 
@@ -52,7 +52,7 @@ pub(crate) async fn forget_gateway(
     services: &Services,
     message: v1::ForgetGatewayRequest,
 ) -> Result<v1::Empty, RequestError> {
-    services.node.reports.gateways.forget(&message.gateway)?;
+    services.node.reports.gateways.forget(&message.gateway, services.node.time()).await?;
     services.node.workers.idle.note_activity();
     Ok(v1::Empty {})
 }

@@ -1,6 +1,6 @@
 //! What the gateways' own checks have found, and the gateways that report no longer.
 
-use crate::{Finding, NodeStatus};
+use crate::{AbsentGateway, Finding, NodeStatus};
 use model::{CertificateDates, GatewayChecks};
 use std::collections::BTreeMap;
 
@@ -12,15 +12,15 @@ pub(super) fn findings(nodes: &[NodeStatus]) -> Vec<Finding> {
     // Every node has a recent report of each gateway.
     let reports = nodes.iter().flat_map(|node| &node.facts.gateway_checks);
     let reports: BTreeMap<&String, &GatewayChecks> = reports.collect();
-    let mut silent = BTreeMap::from_iter(nodes.iter().flat_map(|node| &node.facts.silent_gateways));
-    // A node may have missed what another one has heard.
-    silent.retain(|gateway, _| {
-        let is_retired = nodes.iter().any(|node| node.facts.retired_gateways.contains(gateway));
-        !is_retired && !reports.contains_key(gateway)
-    });
+    // A node may have missed what another one has heard, so the latest news counts.
+    let mut absent: Vec<_> = nodes.iter().flat_map(|node| &node.facts.absent_gateways).collect();
+    absent.sort_by_key(|it| it.time);
+    let absent = BTreeMap::from_iter(absent.into_iter().map(|it| (&it.gateway, it)));
     let mut findings = Vec::new();
-    for (gateway, &seconds) in silent {
-        findings.push(Finding::GatewaySilent { gateway: gateway.clone(), seconds });
+    for (gateway, &AbsentGateway { seconds, retired, .. }) in absent {
+        if !retired && !reports.contains_key(gateway) {
+            findings.push(Finding::GatewaySilent { gateway: gateway.clone(), seconds });
+        }
     }
     for (gateway, checks) in reports {
         findings.extend(checks.certificate.as_ref().and_then(|dates| certificate(gateway, dates)));
