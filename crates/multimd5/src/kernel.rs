@@ -5,7 +5,7 @@
 
 mod portable;
 
-#[cfg(target_arch = "x86_64")]
+#[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
 #[macro_use]
 mod steps;
 
@@ -13,8 +13,10 @@ mod steps;
 mod avx2;
 #[cfg(target_arch = "x86_64")]
 mod avx512;
-#[cfg(target_arch = "x86_64")]
-mod bmi;
+#[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
+mod scalar;
+#[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
+mod sha256;
 
 #[cfg(test)]
 mod tests;
@@ -27,9 +29,19 @@ pub(crate) type Md5Block = [u8; 64];
 /// The MD5 state between blocks.
 pub(crate) type Md5State = [u32; 4];
 
+/// The SHA-256 state between blocks, which have the same length as those of MD5.
+pub(crate) type Sha256State = [u32; 8];
+
+/// The hashes of one stream between blocks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct HashState {
+    pub(crate) md5: Md5State,
+    pub(crate) sha256: Option<Sha256State>,
+}
+
 /// Blocks of one stream that are to be compressed.
 pub(crate) struct CompressJob<'a> {
-    pub(crate) state: &'a mut Md5State,
+    pub(crate) state: &'a mut HashState,
     pub(crate) blocks: &'a [Md5Block],
 }
 
@@ -37,17 +49,19 @@ pub(crate) struct CompressJob<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Kernel {
-    /// Up to 32 streams in 512-bit registers, two in general registers: `avx512f`, `bmi1`, `bmi2`.
+    /// Up to 32 streams in 512-bit registers, three in general registers: `avx512f`, `bmi1`, `bmi2`.
     Avx512,
-    /// Up to 16 streams in 256-bit registers, two in general registers: `avx2`, `bmi1`, `bmi2`.
+    /// Up to 16 streams in 256-bit registers, three in general registers: `avx2`, `bmi1`, `bmi2`.
     Avx2,
+    /// Up to four streams in the general registers of 64-bit Arm.
+    Aarch64,
     /// The `md-5` crate, one stream at a time, on any processor.
     Portable,
 }
 
 impl Kernel {
     /// Every kernel, fastest first.
-    pub const ALL: [Self; 3] = [Self::Avx512, Self::Avx2, Self::Portable];
+    pub const ALL: [Self; 4] = [Self::Avx512, Self::Avx2, Self::Aarch64, Self::Portable];
 
     /// Whether this processor supports the kernel.
     pub fn is_available(self) -> bool {
@@ -57,11 +71,14 @@ impl Kernel {
             match self {
                 Self::Avx512 => bmi && is_x86_feature_detected!("avx512f"),
                 Self::Avx2 => bmi && is_x86_feature_detected!("avx2"),
+                Self::Aarch64 => false,
                 Self::Portable => true,
             }
         }
         #[cfg(not(target_arch = "x86_64"))]
-        matches!(self, Self::Portable)
+        {
+            self == Self::Portable || (self == Self::Aarch64 && cfg!(target_arch = "aarch64"))
+        }
     }
 
     /// The number of streams that the kernel compresses in parallel.
@@ -69,6 +86,7 @@ impl Kernel {
         match self {
             Self::Avx512 => 32,
             Self::Avx2 => 16,
+            Self::Aarch64 => 4,
             Self::Portable => 1,
         }
     }
@@ -79,6 +97,7 @@ impl fmt::Display for Kernel {
         f.pad(match self {
             Self::Avx512 => "avx512",
             Self::Avx2 => "avx2",
+            Self::Aarch64 => "aarch64",
             Self::Portable => "portable",
         })
     }
@@ -104,15 +123,23 @@ impl SupportedMd5Kernel {
         self.0
     }
 
-    /// Compresses blocks of one stream.
-    #[allow(unsafe_code)]
-    pub(crate) fn compress(self, state: &mut Md5State, blocks: &[Md5Block]) {
-        match self.0 {
-            // SAFETY: a `SupportedMd5Kernel` of this kernel exists only where its features were detected.
-            #[cfg(target_arch = "x86_64")]
-            Kernel::Avx512 | Kernel::Avx2 => unsafe { bmi::compress([state], [blocks]) },
-            _ => portable::compress(state, blocks),
+    /// Whether the kernel can compute SHA-256 beside MD5 on this processor.
+    pub(crate) fn has_sha256(self) -> bool {
+        cfg_select! {
+            target_arch = "x86_64" => {
+                let has_sse = is_x86_feature_detected!("ssse3") && is_x86_feature_detected!("sse4.1");
+                self.0 != Kernel::Portable && has_sse && is_x86_feature_detected!("sha")
+            }
+            target_arch = "aarch64" => {
+                self.0 != Kernel::Portable && std::arch::is_aarch64_feature_detected!("sha2")
+            }
+            _ => { false }
         }
+    }
+
+    /// Compresses blocks of one stream.
+    pub(crate) fn compress(self, state: &mut HashState, blocks: &[Md5Block]) {
+        self.step(&mut [CompressJob { state, blocks }], blocks.len());
     }
 
     /// Compresses all blocks of all jobs, with one job per lane. When a job finishes, a waiting one gets its lane.
@@ -140,35 +167,58 @@ impl SupportedMd5Kernel {
     }
 
     /// Compresses the first `blocks` blocks of each job. There must be no more jobs than lanes.
-    #[allow(unsafe_code)]
     fn step(self, jobs: &mut [CompressJob<'_>], blocks: usize) {
-        match (self.0, jobs) {
-            (_, [job]) => self.compress(job.state, &job.blocks[..blocks]),
-            // SAFETY: a `SupportedMd5Kernel` of this kernel exists only where its features were detected.
-            #[cfg(target_arch = "x86_64")]
-            (Kernel::Avx512 | Kernel::Avx2, [a, b]) => unsafe {
-                bmi::compress([a.state, b.state], [&a.blocks[..blocks], &b.blocks[..blocks]])
-            },
-            // SAFETY: a `SupportedMd5Kernel` of this kernel exists only where its features were detected.
-            #[cfg(target_arch = "x86_64")]
-            (Kernel::Avx512, jobs) if jobs.len() <= 16 => unsafe {
-                avx512::compress_lanes::<1>(jobs, blocks)
-            },
-            // SAFETY: as above.
-            #[cfg(target_arch = "x86_64")]
-            (Kernel::Avx512, jobs) => unsafe { avx512::compress_lanes::<2>(jobs, blocks) },
-            // SAFETY: as above.
-            #[cfg(target_arch = "x86_64")]
-            (Kernel::Avx2, jobs) if jobs.len() <= 8 => unsafe {
-                avx2::compress_lanes::<1>(jobs, blocks)
-            },
-            // SAFETY: as above.
-            #[cfg(target_arch = "x86_64")]
-            (Kernel::Avx2, jobs) => unsafe { avx2::compress_lanes::<2>(jobs, blocks) },
-            (_, jobs) => {
-                for job in jobs {
-                    self.compress(job.state, &job.blocks[..blocks]);
-                }
+        let has_sha256 = |job: &CompressJob<'_>| job.state.sha256.is_some();
+        for jobs in jobs.chunk_by_mut(|a, b| has_sha256(a) == has_sha256(b)) {
+            if has_sha256(&jobs[0]) {
+                self.step_with_sha256(jobs, blocks);
+            } else {
+                self.step_md5(jobs, blocks);
+            }
+        }
+    }
+
+    #[allow(unsafe_code)]
+    fn step_with_sha256(self, jobs: &mut [CompressJob<'_>], blocks: usize) {
+        assert!(self.has_sha256(), "only such a kernel starts a SHA-256");
+        // SAFETY: the assertion and the existence of `self` prove the features.
+        #[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
+        unsafe {
+            let (pairs, rest) = jobs.as_chunks_mut::<2>();
+            for pair in pairs {
+                scalar::compress_with_sha256(pair, blocks);
+            }
+            if let Some(last) = rest.as_mut_array::<1>() {
+                scalar::compress_with_sha256(last, blocks);
+            }
+        }
+    }
+
+    #[allow(unsafe_code)]
+    fn step_md5(self, jobs: &mut [CompressJob<'_>], blocks: usize) {
+        if self.0 == Kernel::Portable {
+            for job in jobs {
+                portable::compress(&mut job.state.md5, &job.blocks[..blocks]);
+            }
+            return;
+        }
+        // SAFETY: a `SupportedMd5Kernel` exists only where the features of its kernel were detected.
+        #[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
+        unsafe {
+            match (self.0, jobs.len()) {
+                (_, 1) => scalar::compress::<1>(&mut jobs.as_chunks_mut().0[0], blocks),
+                (_, 2) => scalar::compress::<2>(&mut jobs.as_chunks_mut().0[0], blocks),
+                (_, 3) => scalar::compress::<3>(&mut jobs.as_chunks_mut().0[0], blocks),
+                #[cfg(target_arch = "x86_64")]
+                (Kernel::Avx512, ..=16) => avx512::compress_lanes::<1>(jobs, blocks),
+                #[cfg(target_arch = "x86_64")]
+                (Kernel::Avx512, _) => avx512::compress_lanes::<2>(jobs, blocks),
+                #[cfg(target_arch = "x86_64")]
+                (_, ..=8) => avx2::compress_lanes::<1>(jobs, blocks),
+                #[cfg(target_arch = "x86_64")]
+                _ => avx2::compress_lanes::<2>(jobs, blocks),
+                #[cfg(target_arch = "aarch64")]
+                _ => scalar::compress::<4>(&mut jobs.as_chunks_mut().0[0], blocks),
             }
         }
     }

@@ -3,7 +3,8 @@
 //! MD5 is slow because each step depends on the previous one, not because it is much work: sixteen streams in vector
 //! lanes take little longer than one. [`Md5`] hashes one or several streams in the calling thread. [`Hashers`] batches
 //! the streams of a whole process on its own threads, while the callers continue. The digests are identical to those
-//! of the `md-5` crate, which is also the portable kernel and the reference in the tests.
+//! of the `md-5` crate, which is also the portable kernel and the reference in the tests. Where the processor has
+//! instructions for SHA-256, a stream can compute that in the same loop.
 //!
 //! ```
 //! use multimd5::Hashers;

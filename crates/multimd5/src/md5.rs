@@ -2,7 +2,7 @@
 
 use crate::{
     Kernel,
-    kernel::{CompressJob, Md5Block, Md5State, SupportedMd5Kernel},
+    kernel::{CompressJob, HashState, Md5Block, SupportedMd5Kernel},
 };
 use std::fmt;
 
@@ -19,7 +19,7 @@ const BLOCK: usize = 64;
 #[derive(Clone)]
 pub struct Md5 {
     kernel: SupportedMd5Kernel,
-    state: Md5State,
+    state: HashState,
     /// The total bytes so far. Those after the last whole block are at the start of `partial_block`.
     bytes: u64,
     partial_block: Md5Block,
@@ -31,13 +31,28 @@ impl Md5 {
         Self::of(SupportedMd5Kernel::best())
     }
 
+    /// Starts an MD5 that also computes the SHA-256, at almost no cost; `None` if this processor lacks the instructions.
+    pub fn with_sha256() -> Option<Self> {
+        let mut md5 = Self::new();
+        md5.state.sha256 = Some([
+            0x6a09e667, 0xbb67ae85, 0x3c6ef372, 0xa54ff53a, 0x510e527f, 0x9b05688c, 0x1f83d9ab,
+            0x5be0cd19,
+        ]);
+        md5.kernel.has_sha256().then_some(md5)
+    }
+
+    pub(crate) fn has_sha256(&self) -> bool {
+        self.state.sha256.is_some()
+    }
+
     /// Starts an MD5 with a specific kernel; `None` if this processor does not support it.
     pub fn with_kernel(kernel: Kernel) -> Option<Self> {
         SupportedMd5Kernel::of(kernel).map(Self::of)
     }
 
     fn of(engine: SupportedMd5Kernel) -> Self {
-        let state = [0x6745_2301, 0xefcd_ab89, 0x98ba_dcfe, 0x1032_5476];
+        let md5 = [0x6745_2301, 0xefcd_ab89, 0x98ba_dcfe, 0x1032_5476];
+        let state = HashState { md5, sha256: None };
         Self { kernel: engine, state, bytes: 0, partial_block: [0; BLOCK] }
     }
 
@@ -88,7 +103,21 @@ impl Md5 {
     }
 
     /// Returns the digest.
-    pub fn finish(mut self) -> [u8; 16] {
+    pub fn finish(&self) -> [u8; 16] {
+        let state = self.padded(HashState { sha256: None, ..self.state }, u64::to_le_bytes);
+        let words = state.md5.map(u32::to_le_bytes);
+        std::array::from_fn(|at| words[at / 4][at % 4])
+    }
+
+    /// Returns the SHA-256, if the stream was started [with one](Self::with_sha256).
+    pub fn sha256(&self) -> Option<[u8; 32]> {
+        self.state.sha256?;
+        let words = self.padded(self.state, u64::to_be_bytes).sha256?.map(u32::to_be_bytes);
+        Some(std::array::from_fn(|at| words[at / 4][at % 4]))
+    }
+
+    /// Advances `state` over the padding, in which the two hashes encode the length differently.
+    fn padded(&self, mut state: HashState, encode: fn(u64) -> [u8; 8]) -> HashState {
         let buffered = self.buffered_len();
         let mut end = [[0; BLOCK]; 2];
         let blocks = if buffered < BLOCK - 8 { &mut end[..1] } else { &mut end[..] };
@@ -96,13 +125,9 @@ impl Md5 {
         area[..buffered].copy_from_slice(&self.partial_block[..buffered]);
         area[buffered] = 0x80;
         let length = area.len() - 8;
-        area[length..].copy_from_slice(&self.bytes.wrapping_mul(8).to_le_bytes());
-        self.kernel.compress(&mut self.state, blocks);
-        let mut digest = [0; 16];
-        for (digest_word, word) in digest.as_chunks_mut::<4>().0.iter_mut().zip(self.state) {
-            *digest_word = word.to_le_bytes();
-        }
-        digest
+        area[length..].copy_from_slice(&encode(self.bytes.wrapping_mul(8)));
+        self.kernel.compress(&mut state, blocks);
+        state
     }
 }
 

@@ -39,7 +39,7 @@ pub(super) fn compress_lanes<const G: usize>(jobs: &mut [CompressJob<'_>], block
     for g in 0..G {
         from[g] = std::array::from_fn(|lane| jobs[job(g, lane)].blocks.as_ptr().cast());
         for (x, sum) in sums[g].iter_mut().enumerate() {
-            let words: [u32; LANES] = std::array::from_fn(|lane| jobs[job(g, lane)].state[x]);
+            let words: [u32; LANES] = std::array::from_fn(|lane| jobs[job(g, lane)].state.md5[x]);
             // SAFETY: there are as many words as a register has.
             *sum = unsafe { _mm512_loadu_si512(words.as_ptr().cast()) };
         }
@@ -80,7 +80,7 @@ pub(super) fn compress_lanes<const G: usize>(jobs: &mut [CompressJob<'_>], block
             // SAFETY: there are as many words as a register has.
             unsafe { _mm512_storeu_si512(words.as_mut_ptr().cast(), sum) };
             for (job, word) in jobs.iter_mut().zip(words) {
-                job.state[x] = word;
+                job.state.md5[x] = word;
             }
         }
     }

@@ -38,7 +38,10 @@ macro_rules! steps {
 /// instruction.
 macro_rules! opaque {
     (reg, $value:expr) => {
-        opaque!("/* {0:e} */" reg, $value)
+        cfg_select! {
+            target_arch = "x86_64" => { opaque!("/* {0:e} */" reg, $value) }
+            _ => { opaque!("/* {0:w} */" reg, $value) }
+        }
     };
     (ymm_reg, $value:expr) => {
         opaque!("/* {0:y} */" ymm_reg, $value)

@@ -1,4 +1,4 @@
-//! Each kernel against the `md-5` crate's compression function.
+//! Each kernel against the compression functions of the crates `md-5` and `sha2`.
 
 use super::*;
 
@@ -11,16 +11,22 @@ fn noise(seed: usize, blocks: usize) -> Vec<Md5Block> {
     (0..blocks).map(|block| std::array::from_fn(|i| byte(block * 64 + i))).collect()
 }
 
-/// Compresses one job per length, each from a different state, and compares the results with the portable kernel.
+/// Compresses one job per length, each from a different state, and compares the results with the reference.
 fn check(kernel: SupportedMd5Kernel, lengths: &[usize]) {
     let data: Vec<_> = lengths.iter().enumerate().map(|(seed, n)| noise(seed, *n)).collect();
     let start = |seed: usize| {
-        std::array::from_fn(|x| (seed as u32 * 4 + x as u32).wrapping_mul(0x9E37_79B9))
+        let word = |x: usize| (seed as u32 * 8 + x as u32).wrapping_mul(0x9E37_79B9);
+        let has_sha256 = kernel.has_sha256() && lengths.len() % 2 == 1 && seed % 5 < 3;
+        HashState {
+            md5: std::array::from_fn(word),
+            sha256: has_sha256.then(|| std::array::from_fn(word)),
+        }
     };
-    let mut states: Vec<Md5State> = (0..lengths.len()).map(start).collect();
+    let mut states: Vec<HashState> = (0..lengths.len()).map(start).collect();
     let mut expected = states.clone();
     for (state, blocks) in expected.iter_mut().zip(&data) {
-        portable::compress(state, blocks);
+        portable::compress(&mut state.md5, blocks);
+        state.sha256.iter_mut().for_each(|state| sha2::block_api::compress256(state, blocks));
     }
     let jobs = states.iter_mut().zip(&data);
     let mut jobs: Vec<_> = jobs.map(|(state, blocks)| CompressJob { state, blocks }).collect();

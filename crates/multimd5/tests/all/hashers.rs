@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use futures::{FutureExt, executor::block_on, future::join_all};
 use md5::Digest;
-use multimd5::{Hashers, Md5Stream};
+use multimd5::{Hashers, Md5, Md5Stream};
 use std::sync::{
     Arc,
     atomic::{AtomicUsize, Ordering},
@@ -69,6 +69,29 @@ fn concurrent_streams_of_any_length_have_correct_digests() {
         for (digest, data) in digests.into_iter().zip(&inputs) {
             assert_eq!(digest, expected(data), "{hashers:?}, {} bytes", data.len());
         }
+    }
+}
+
+#[test]
+fn batches_of_any_length_and_alignment_have_both_digests() {
+    let data = noise(3000 * KIB, 1);
+    for hashers in all_pool_sizes() {
+        let stream = |seed: usize| {
+            let md5 = Md5::with_sha256().filter(|_| !seed.is_multiple_of(4));
+            let has_sha256 = md5.is_some();
+            let mut stream = hashers.stream(md5.unwrap_or_default());
+            let length = if seed < 130 { seed } else { seed.pow(3) * 31 % (2900 * KIB) };
+            let data = data.slice(seed..seed + length);
+            for batch in data.chunks(700_001) {
+                stream.push(batch.chunks(60_000 + seed).map(|it| data.slice_ref(it)).collect());
+            }
+            async move {
+                let hashes = stream.into_state().await;
+                assert_eq!(hashes.finish(), expected(&data), "{seed}");
+                assert_eq!(hashes.sha256(), has_sha256.then(|| sha2::Sha256::digest(&data).into()));
+            }
+        };
+        block_on(join_all((0..145).map(stream)));
     }
 }
 
