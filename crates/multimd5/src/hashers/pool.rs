@@ -4,7 +4,7 @@ use crate::Md5;
 use bytes::Bytes;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     io,
     sync::Arc,
     task::Waker,
@@ -65,6 +65,8 @@ pub(super) struct PoolState {
     pub(super) next_id: u64,
     /// The streams that wait for a thread, each at most once.
     pub(super) queue: VecDeque<u64>,
+    /// The streams without pending bytes, by the time of their last update.
+    pub(super) idle: BTreeSet<(Instant, u64)>,
     /// The threads that have a turn.
     working: usize,
     /// When a sleeping thread will look at the queue by itself.
@@ -150,9 +152,7 @@ impl PoolState {
         }
         let queued = self.queue.iter().filter_map(|id| self.streams.get(id)?.pieces.front());
         let due = queued.map(|(_, due)| *due).min()?;
-        let idle = self.streams.values().filter(|stream| stream.pending_bytes == 0);
-        let last_update = idle.map(|stream| stream.updated_at).max();
-        Some(last_update.map_or(now, |time| due.min(time + ACTIVE_TIME)))
+        Some(self.idle.last().map_or(now, |(updated_at, _)| due.min(*updated_at + ACTIVE_TIME)))
     }
 
     fn begin_turns(&mut self, lanes: usize) -> Vec<Turn> {
@@ -175,6 +175,8 @@ impl PoolState {
         stream.pending_bytes -= bytes;
         if stream.pending_bytes > 0 {
             self.queue.push_back(turn.id);
+        } else {
+            self.idle.insert((stream.updated_at, turn.id));
         }
         let (_, waker) = stream.waiter.take_if(|(low, _)| stream.pending_bytes <= *low)?;
         Some(waker)

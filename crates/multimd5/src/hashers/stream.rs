@@ -44,6 +44,7 @@ impl Md5Stream {
                 updated_at: Instant::now(),
                 waiter: None,
             };
+            state.idle.insert((stream.updated_at, id));
             state.streams.insert(id, stream);
             drop(state);
             (threads, id)
@@ -78,6 +79,7 @@ impl Md5Stream {
             stream.md5 = Some(md5);
         }
         if stream.pending_bytes == 0 {
+            state.idle.remove(&(stream.updated_at, *id));
             state.queue.push_back(*id);
         }
         stream.pending_bytes += bytes;
@@ -128,7 +130,7 @@ impl Md5Stream {
         let (threads, id) = self.threads.take()?;
         let mut state = threads.pool.state.lock();
         let stream = state.streams.remove(&id)?;
-        if stream.pending_bytes > 0 {
+        if !state.idle.remove(&(stream.updated_at, id)) {
             state.queue.retain(|queued| *queued != id);
         }
         threads.pool.notify(state);

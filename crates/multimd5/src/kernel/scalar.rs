@@ -36,8 +36,8 @@ unsafe fn compress_blocks<const N: usize, const SHA256: bool>(
     let inputs = jobs.each_ref().map(|job| &job.blocks[..blocks]);
     let mut states = jobs.each_ref().map(|job| job.state.md5);
     let mut rounds = jobs.each_ref().map(|job| Rounds::new(&job.state.sha256.unwrap_or_default()));
+    #[allow(clippy::needless_range_loop, reason = "it indexes every input")]
     for block in 0..blocks {
-        let words = inputs.map(|blocks| blocks[block].as_chunks::<4>().0);
         let mut sums: [Md5State; N] = states;
         // `b` is the result of the previous step, so it is used as late as possible. The two halves of G have no bit
         // in common, so they can be added instead of or-ed, and the half without `b` need not wait.
@@ -58,13 +58,14 @@ unsafe fn compress_blocks<const N: usize, const SHA256: bool>(
         macro_rules! step {
             ($f:ident, $a:tt, $b:tt, $c:tt, $d:tt, $word:tt, $bits:tt, $i:expr) => {
                 for n in 0..N {
-                    let (s, word) = (&mut sums[n], u32::from_le_bytes(words[n][$word]));
+                    let (s, input) = (&mut sums[n], &inputs[n][block]);
+                    let word = u32::from_le_bytes(input.as_chunks::<4>().0[$word]);
                     let partial_sum = s[$a].wrapping_add(word).wrapping_add(K[$i]);
                     let sum = with!($f, partial_sum, s[$b], s[$c], s[$d]);
                     s[$a] = sum.rotate_left($bits).wrapping_add(s[$b]);
                     if SHA256 && $i % 4 == 3 {
                         // SAFETY: the caller vouches for the instructions.
-                        unsafe { rounds[n].four($i / 4, &inputs[n][block], &mut s[$a]) };
+                        unsafe { rounds[n].four($i / 4, input, &mut s[$a]) };
                     }
                 }
             };
