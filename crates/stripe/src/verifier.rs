@@ -4,9 +4,8 @@ use crate::{
     BLOCK_TAIL_BYTES, BlockError, BlockSeed, FULL_BLOCK_BYTES, FooterError, MAX_CHUNK_BYTES,
     MAX_FOOTER_BYTES, StoredFooter, StripesHash, block::parse_tail,
 };
-use bytes::{Buf, Bytes};
-use model::{BlobId, ChunkName};
-use std::collections::VecDeque;
+use crc32fast::Hasher;
+use model::{BLOCK_BYTES, BlobId, ChunkName};
 
 /// Why a chunk is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -30,44 +29,52 @@ pub struct VerifiedChunk {
     pub bytes: u64,
 }
 
-/// This many bytes are held back, because they may be the last block and the footer. The chunk's length is unknown
-/// until the end.
-const HELD_BYTES: usize = FULL_BLOCK_BYTES + MAX_FOOTER_BYTES;
+/// This many bytes are held back, because they may be the last block's checksums and the footer. The chunk's length is
+/// unknown until the end.
+const HELD_BYTES: usize = BLOCK_TAIL_BYTES + MAX_FOOTER_BYTES;
 
-/// Verifies a chunk that arrives in arbitrary slices. The slices are held by reference count and hashed in place; at
-/// most a block and a footer are held back.
+/// Verifies a chunk that arrives in arbitrary slices.
 #[derive(Debug)]
 pub struct ChunkVerifier {
     name: ChunkName,
     origin: BlobId,
+    blocks: BlockVerifier,
+    held: Vec<u8>,
+    total_bytes: u64,
+}
+
+#[derive(Debug)]
+struct BlockVerifier {
     seed: BlockSeed,
     stripes: StripesHash,
-    held: VecDeque<Bytes>,
-    held_bytes: usize,
-    next_block: u32,
-    total_bytes: u64,
-    checks_blocks: bool,
+    number: u32,
+    /// The bytes of the current block so far.
+    bytes: usize,
+    /// The checksum of its fragment so far; `None` if fragments are not verified.
+    hasher: Option<Hasher>,
+    tail: [u8; BLOCK_TAIL_BYTES],
 }
 
 impl ChunkVerifier {
     /// A verifier for the chunk with this name, whose data was first written under `origin`.
     pub fn new(name: &ChunkName, origin: BlobId) -> Self {
-        Self {
-            name: *name,
-            origin,
-            seed: BlockSeed::of(name, origin),
+        let seed = BlockSeed::of(name, origin);
+        let blocks = BlockVerifier {
+            hasher: Some(seed.start(0)),
+            seed,
             stripes: StripesHash::new(),
-            held: VecDeque::new(),
-            held_bytes: 0,
-            next_block: 0,
-            total_bytes: 0,
-            checks_blocks: true,
-        }
+            number: 0,
+            bytes: 0,
+            tail: [0; BLOCK_TAIL_BYTES],
+        };
+        Self { name: *name, origin, blocks, held: Vec::new(), total_bytes: 0 }
     }
 
     /// A verifier for blocks whose checksums this process has just computed. It verifies everything else.
     pub fn for_own_blocks(name: &ChunkName, origin: BlobId) -> Self {
-        Self { checks_blocks: false, ..Self::new(name, origin) }
+        let mut verifier = Self::new(name, origin);
+        verifier.blocks.hasher = None;
+        verifier
     }
 
     /// The number of bytes pushed so far.
@@ -76,92 +83,72 @@ impl ChunkVerifier {
     }
 
     /// Adds the next slice, and verifies the blocks that it completes.
-    pub fn push(&mut self, bytes: Bytes) -> Result<(), VerifyError> {
+    pub fn push(&mut self, bytes: impl AsRef<[u8]>) -> Result<(), VerifyError> {
+        let bytes = bytes.as_ref();
         self.total_bytes = self.total_bytes.saturating_add(bytes.len() as u64);
         if self.total_bytes > MAX_CHUNK_BYTES {
             return Err(VerifyError::TooLong);
         }
-        self.held_bytes += bytes.len();
-        if !bytes.is_empty() {
-            self.held.push_back(bytes);
+        let (early, late) = bytes.split_at(bytes.len().saturating_sub(HELD_BYTES));
+        // Short slices are collected first, or each would move all held bytes.
+        if !early.is_empty() || self.held.len() >= 2 * HELD_BYTES {
+            let released = self.held.len() + late.len() - HELD_BYTES;
+            self.blocks.push(&self.held[..released])?;
+            self.held.drain(..released);
+            self.blocks.push(early)?;
         }
-        // At least the maximum length of a footer follows these bytes, so they are a full block.
-        while self.held_bytes >= HELD_BYTES {
-            self.check_block(FULL_BLOCK_BYTES)?;
-        }
+        self.held.extend_from_slice(late);
         Ok(())
     }
 
     /// Verifies the remaining blocks and the footer.
     pub fn finish(mut self) -> Result<VerifiedChunk, VerifyError> {
-        let (footer, footer_bytes) = StoredFooter::parse(&self.last_bytes())?;
+        let last_bytes = &self.held[self.held.len().saturating_sub(MAX_FOOTER_BYTES)..];
+        let (footer, footer_bytes) = StoredFooter::parse(last_bytes)?;
         footer.check_name(&self.name, self.origin)?;
         footer.check_body_bytes(self.total_bytes - footer_bytes as u64)?;
-        let mut remaining = self.held_bytes - footer_bytes;
-        while remaining > 0 {
-            let block = remaining.min(FULL_BLOCK_BYTES);
-            self.check_block(block)?;
-            remaining -= block;
-        }
-        footer.check_stripes(self.stripes.finish())?;
+        let body = &self.held[..self.held.len() - footer_bytes];
+        let too_short = BlockError::Length { bytes: body.len() };
+        let (fragments, tail) = body.split_last_chunk().ok_or(too_short)?;
+        self.blocks.push(fragments)?;
+        self.blocks.end_block(*tail)?;
+        footer.check_stripes(self.blocks.stripes.finish())?;
         Ok(VerifiedChunk { footer, bytes: self.total_bytes })
     }
+}
 
-    /// Copies the last bytes, which include the footer, into one buffer.
-    fn last_bytes(&self) -> Vec<u8> {
-        let mut skip = self.held_bytes.saturating_sub(MAX_FOOTER_BYTES);
-        let mut last = Vec::with_capacity(self.held_bytes - skip);
-        for slice in &self.held {
-            let from = skip.min(slice.len());
-            skip -= from;
-            last.extend_from_slice(&slice[from..]);
-        }
-        last
-    }
-
-    /// Verifies the next block, which is the first `bytes` of the held data, and releases it.
-    fn check_block(&mut self, bytes: usize) -> Result<(), VerifyError> {
-        let fragment_bytes = bytes.saturating_sub(BLOCK_TAIL_BYTES);
-        if fragment_bytes == 0 {
-            return Err(BlockError::Length { bytes }.into());
-        }
-        let mut hasher = self.checks_blocks.then(|| self.seed.start(self.next_block));
-        self.consume(fragment_bytes, |slice| {
-            if let Some(hasher) = &mut hasher {
-                hasher.update(slice);
+impl BlockVerifier {
+    /// Adds bytes of full blocks, or of the last block's fragment.
+    fn push(&mut self, mut bytes: &[u8]) -> Result<(), BlockError> {
+        const FRAGMENT_BYTES: usize = BLOCK_BYTES as usize;
+        while !bytes.is_empty() {
+            let end = if self.bytes < FRAGMENT_BYTES { FRAGMENT_BYTES } else { FULL_BLOCK_BYTES };
+            let (run, rest) = bytes.split_at(bytes.len().min(end - self.bytes));
+            if let Some(at) = self.bytes.checked_sub(FRAGMENT_BYTES) {
+                self.tail[at..at + run.len()].copy_from_slice(run);
+            } else if let Some(hasher) = &mut self.hasher {
+                hasher.update(run);
             }
-        });
-        let mut tail = [0; BLOCK_TAIL_BYTES];
-        let mut at = 0;
-        self.consume(BLOCK_TAIL_BYTES, |slice| {
-            tail[at..at + slice.len()].copy_from_slice(slice);
-            at += slice.len();
-        });
-        let (stored, stripe_crc) = parse_tail(tail);
-        if let Some(computed) = hasher.map(|hasher| hasher.finalize())
-            && stored != computed
-        {
-            return Err(BlockError::Checksum { number: self.next_block, stored, computed }.into());
+            self.bytes += run.len();
+            if self.bytes == FULL_BLOCK_BYTES {
+                self.end_block(self.tail)?;
+            }
+            bytes = rest;
         }
-        self.stripes.push(stripe_crc);
-        self.next_block += 1;
         Ok(())
     }
 
-    /// Removes the first `bytes` of the held data, and passes them to `take` slice by slice. At least that many bytes
-    /// must be held.
-    fn consume(&mut self, bytes: usize, mut take: impl FnMut(&[u8])) {
-        let mut remaining = bytes;
-        while remaining > 0 {
-            let Some(front) = self.held.front_mut() else { break };
-            let run = remaining.min(front.len());
-            take(&front[..run]);
-            front.advance(run);
-            if front.is_empty() {
-                self.held.pop_front();
+    fn end_block(&mut self, tail: [u8; BLOCK_TAIL_BYTES]) -> Result<(), BlockError> {
+        let (number, (stored, stripe_crc)) = (self.number, parse_tail(tail));
+        if let Some(hasher) = &mut self.hasher {
+            let computed = std::mem::replace(hasher, self.seed.start(number + 1)).finalize();
+            if stored != computed {
+                return Err(BlockError::Checksum { number, stored, computed });
             }
-            remaining -= run;
         }
-        self.held_bytes -= bytes - remaining;
+        self.stripes.push(stripe_crc);
+        self.number += 1;
+        self.bytes = 0;
+        Ok(())
     }
 }

@@ -243,10 +243,9 @@ impl SliceBatch {
 
     fn push(&mut self, slice: Bytes, verifier: &mut ChunkVerifier) -> Result<(), Error> {
         self.bytes += slice.len();
-        self.slices.push(slice.clone());
-        verifier
-            .push(slice)
-            .map_err(|e| Error::internal(format!("a rebuilt chunk fails verification: {e}")))
+        let verified = verifier.push(&slice);
+        self.slices.push(slice);
+        verified.map_err(|e| Error::internal(format!("a rebuilt chunk fails verification: {e}")))
     }
 
     async fn write_if_full(&mut self, writer: &mut dyn ChunkWriter) -> Result<(), VolumeError> {
