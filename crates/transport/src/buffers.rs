@@ -14,6 +14,13 @@ use std::{
 /// The sizes of mappings are multiples of this. Smaller buffers come from the allocator.
 const STEP_BYTES: usize = 32 * 1024;
 
+const HUGE_PAGE_BYTES: usize = 2 << 20;
+
+/// Linux aligns a mapping to huge pages if its size is a multiple of them.
+fn mapping_bytes(bytes: usize) -> usize {
+    bytes.next_multiple_of(if bytes < HUGE_PAGE_BYTES { STEP_BYTES } else { HUGE_PAGE_BYTES })
+}
+
 /// The buffers of this process.
 pub static BUFFERS: LazyLock<BufferPool> = LazyLock::new(BufferPool::default);
 
@@ -26,6 +33,8 @@ struct MappingCache {
     by_size: BTreeMap<usize, MappingStack>,
     bytes: usize,
     max_bytes: usize,
+    /// The bytes of the optional buffers that are in use.
+    optional_bytes: usize,
 }
 
 #[derive(Debug, Default)]
@@ -41,6 +50,7 @@ impl Default for BufferPool {
             by_size: BTreeMap::new(),
             bytes: 0,
             max_bytes: 32 << 20,
+            optional_bytes: 0,
         })))
     }
 }
@@ -51,14 +61,37 @@ impl BufferPool {
         let mapping = (bytes >= STEP_BYTES).then(|| self.mapping(bytes)).flatten();
         let memory =
             mapping.map_or_else(|| BufferMemory::Heap(vec![0; bytes]), BufferMemory::Mapped);
-        Buffer { memory, bytes, pool: self.clone() }
+        Buffer { memory, bytes, is_optional: false, pool: self.clone() }
+    }
+
+    /// Like [`Self::take`], for a caller that can do with less. Such buffers together stay within the cache's limit, and
+    /// each gets at most an eighth of what is left. So they shrink as their users multiply.
+    pub fn take_optional(&self, bytes: usize) -> Option<Buffer> {
+        let mut cache = self.0.lock();
+        if mapping_bytes(bytes) > cache.max_bytes.saturating_sub(cache.optional_bytes) / 8 {
+            return None;
+        }
+        cache.optional_bytes += mapping_bytes(bytes);
+        drop(cache);
+        let mut buffer = self.take(bytes);
+        buffer.is_optional = true;
+        Some(buffer)
     }
 
     /// Returns a cached or new mapping; `None` if the system cannot create one.
     fn mapping(&self, bytes: usize) -> Option<MmapMut> {
-        let size = bytes.next_multiple_of(STEP_BYTES);
+        let size = mapping_bytes(bytes);
         let cached = self.0.lock().pop(size);
-        cached.or_else(|| MmapMut::map_anon(size).ok())
+        cached.or_else(|| {
+            let mapping = MmapMut::map_anon(size).ok()?;
+            // Direct I/O pins huge pages faster.
+            #[cfg(target_os = "linux")]
+            if bytes >= HUGE_PAGE_BYTES {
+                let whole_pages = bytes / HUGE_PAGE_BYTES * HUGE_PAGE_BYTES;
+                mapping.advise_range(memmap2::Advice::HugePage, 0, whole_pages).ok();
+            }
+            Some(mapping)
+        })
     }
 
     /// Sets the cache limit, which is 32 MiB by default. For processes that call [`Self::release_idle`].
@@ -103,6 +136,7 @@ impl MappingCache {
 pub struct Buffer {
     memory: BufferMemory,
     bytes: usize,
+    is_optional: bool,
     pool: BufferPool,
 }
 
@@ -139,6 +173,9 @@ impl AsMut<[u8]> for Buffer {
 
 impl Drop for Buffer {
     fn drop(&mut self) {
+        if self.is_optional {
+            self.pool.0.lock().optional_bytes -= mapping_bytes(self.bytes);
+        }
         let memory = std::mem::replace(&mut self.memory, BufferMemory::Heap(Vec::new()));
         let BufferMemory::Mapped(mapping) = memory else { return };
         // Declared before the lock guard, so that evicted mappings are unmapped after the lock is released.
@@ -169,6 +206,17 @@ mod tests {
         buffers.take(2 * STEP_BYTES).as_mut()[0] = 7;
         assert_eq!(buffers.0.lock().bytes, 3 * STEP_BYTES);
         assert_eq!(buffers.take(2 * STEP_BYTES).as_ref()[0], 7, "reused");
+    }
+
+    #[test]
+    fn optional_buffers_get_an_eighth_of_what_is_left() {
+        let buffers = BufferPool::default();
+        buffers.set_limit(16 * STEP_BYTES);
+        let first = buffers.take_optional(2 * STEP_BYTES).unwrap();
+        assert!(buffers.take_optional(2 * STEP_BYTES).is_none());
+        assert!(buffers.take_optional(STEP_BYTES).is_some());
+        drop(first);
+        assert!(buffers.take_optional(2 * STEP_BYTES).is_some());
     }
 
     #[test]

@@ -210,6 +210,11 @@ impl HttpPool {
         Ok(self.send(address, request).await?.map(exchange::boxed))
     }
 
+    /// Whether the server at `address` is in this process.
+    pub fn is_local(&self, address: &str) -> bool {
+        self.shared.connector.local(address).is_some()
+    }
+
     fn add_credentials(&self, headers: &mut HeaderMap) {
         self.shared.bearer.add_to_headers(headers);
         if let Some(trace) = self.trace.as_ref().and_then(|trace| trace.as_str().parse().ok()) {
