@@ -134,6 +134,8 @@ pub use read::locate::{fetch_as_of, fetch_shown};
 pub use rpc::metadata::WaitingCaller;
 #[doc(hidden)]
 pub use transport::{AccessKey, LocalConnector};
+#[doc(hidden)]
+pub use write::source::Sha256Slot;
 
 #[cfg(test)]
 mod tests;

@@ -30,7 +30,9 @@ impl TransferMemory {
     pub(crate) fn new(bytes: u64) -> Self {
         let units = u32::try_from(bytes / BLOCK_BYTES).unwrap_or(u32::MAX).max(1);
         let budget = Arc::new(Semaphore::new(units as usize));
-        Self { budget, total_units: units, buffers: BufferPool::default() }
+        let buffers = BufferPool::default();
+        buffers.set_limit(bytes.min(32 << 20) as usize);
+        Self { budget, total_units: units, buffers }
     }
 
     /// The budget that all clients in this process share.
@@ -55,8 +57,24 @@ impl TransferMemory {
 
     /// Waits for a permit, and returns a buffer of `bytes` with arbitrary contents.
     pub(crate) async fn buffer(&self, window: &TransferWindow, bytes: usize) -> BudgetedBuffer {
-        let permit = self.reserve(window, bytes).await;
+        self.buffer_for(self.reserve(window, bytes).await, bytes)
+    }
+
+    /// Returns a buffer for a permit of at least `bytes`.
+    pub(crate) fn buffer_for(&self, permit: MemoryPermit, bytes: usize) -> BudgetedBuffer {
         BudgetedBuffer { memory: self.buffers.take(bytes), _permit: permit }
+    }
+
+    /// Returns a buffer that is larger than the permit, or the permit if the process cannot spare so much.
+    pub(crate) fn larger_buffer(
+        &self,
+        permit: MemoryPermit,
+        bytes: usize,
+    ) -> Result<BudgetedBuffer, MemoryPermit> {
+        match self.buffers.take_optional(bytes) {
+            Some(memory) => Ok(BudgetedBuffer { memory, _permit: permit }),
+            None => Err(permit),
+        }
     }
 }
 

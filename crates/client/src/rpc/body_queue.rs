@@ -1,6 +1,6 @@
 //! The queue that feeds the PUT body of one chunk position.
 //!
-//! The queue needs no bound of its own: every stripe in it holds a slot in its transfer's window.
+//! The queue needs no bound of its own: every batch in it holds a slot in its transfer's window.
 
 use bytes::Bytes;
 use http_body::Frame;

@@ -306,6 +306,11 @@ impl ChunkClient {
         self.pool.has_bearer()
     }
 
+    /// Whether a volume is a disk of this daemon.
+    pub(crate) fn is_local(&self, volume: &VolumeRef) -> bool {
+        self.is_daemon() && !volume.remote && self.pool.is_local(&volume.address)
+    }
+
     /// Whether reads should use a volume only if they must: it is down, has just failed, or has a poor link.
     pub(crate) fn is_degraded(&self, volume: &VolumeRef) -> bool {
         !volume.up || self.health.failed_recently(volume.id) || self.links.is_poor(&volume.address)

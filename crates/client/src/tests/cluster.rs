@@ -292,7 +292,7 @@ impl ChunkFixture {
             object: "cairn".parse().unwrap(),
             content: BLOB,
             policy: policy.clone(),
-            md5: self.md5.then(|| Hashers::of_the_process().md5()),
+            hashers: self.md5.then(Hashers::of_the_process),
             length: source.size,
             quota: None,
             stall_timeout: self.stall_timeout,

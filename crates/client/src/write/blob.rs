@@ -105,7 +105,7 @@ impl BlobWrite<'_> {
             object: self.object.clone(),
             content: self.content,
             policy: prepared.policy.clone(),
-            md5: md5.then(|| self.client.hashers().md5()),
+            hashers: md5.then(|| self.client.hashers()),
             length,
             quota: prepared.quota.clone(),
             stall_timeout: SOURCE_STALL_TIMEOUT,

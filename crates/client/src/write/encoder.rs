@@ -1,38 +1,76 @@
-//! One stripe in memory: filled from the source, hashed, encoded and checksummed, then split into the blocks for each
-//! position.
+//! A batch of stripes in memory: filled from the source, hashed and encoded in place, in the layout of its chunks.
 
 use crate::{Error, memory::BudgetedBuffer};
 use bytes::Bytes;
 use erasure::Codec;
 use model::{BLOCK_BYTES, BlobId, MAX_WIDTH, Method};
-use std::io;
-use stripe::{BLOCK_TAIL_BYTES, BlockSeed, Stripe, StripeGeometry, StripeHasher, StripesHash};
+use std::{io, ops::Range};
+use stripe::{
+    BLOCK_TAIL_BYTES, BlockSeed, FULL_BLOCK_BYTES, Stripe, StripeGeometry, StripeHasher,
+    StripesHash, fragment_crc,
+};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 const BLOCK: usize = BLOCK_BYTES as usize;
+const PAGE_BYTES: usize = 4096;
 
-/// The distance between fragments in a buffer. The extra 64 bytes hold a block's checksums, keep fragments aligned, and
-/// prevent them from starting a multiple of 4 KiB apart, which would cause cache conflicts.
-const FRAGMENT_STRIDE: usize = BLOCK + 64;
+/// Where the blocks of a batch are in its buffer. Each position has an *area* with its consecutive blocks.
+#[derive(Clone, Copy)]
+pub(crate) struct BatchLayout {
+    geometry: StripeGeometry,
+    stripes: usize,
+    area_bytes: usize,
+}
 
-/// The buffer size for one stripe. Replication needs one fragment, and the checksums of each position.
-pub(crate) fn buffer_bytes(method: Method) -> usize {
-    match method {
-        Method::Copies { .. } => FRAGMENT_STRIDE + MAX_WIDTH * BLOCK_TAIL_BYTES,
-        Method::Erasure { .. } => method.width() * FRAGMENT_STRIDE,
+impl BatchLayout {
+    pub(crate) fn new(method: Method, stripes: u32) -> Self {
+        let stripes = stripes as usize;
+        // With few sizes, the pool reuses more buffers.
+        let blocks_bytes = stripes.next_power_of_two() * FULL_BLOCK_BYTES;
+        let area_bytes = (blocks_bytes + PAGE_BYTES).next_multiple_of(PAGE_BYTES);
+        Self { geometry: StripeGeometry::new(method), stripes, area_bytes }
+    }
+
+    pub(crate) fn buffer_bytes(&self) -> usize {
+        self.geometry.width() * self.area_bytes
+    }
+
+    fn stripe_bytes(&self) -> usize {
+        self.geometry.stripe_bytes() as usize
     }
 }
 
-/// A stripe that is being filled from the source.
-pub(crate) struct StripeBuffer {
+/// A batch that is being filled from the source.
+pub(crate) struct Batch {
     buffer: BudgetedBuffer,
-    data_fragments: usize,
+    layout: BatchLayout,
+    /// Where the first block begins in each area.
+    start: usize,
     bytes: usize,
+    encoded: Vec<EncodedStripe>,
 }
 
-impl StripeBuffer {
-    pub(crate) fn new(buffer: BudgetedBuffer, method: Method) -> Self {
-        Self { buffer, data_fragments: method.data(), bytes: 0 }
+/// The plain checksums of a stripe, which do not depend on its place in a metachunk.
+struct EncodedStripe {
+    stripe: Stripe,
+    crc: u32,
+    fragment_crcs: [u32; MAX_WIDTH],
+}
+
+/// A batch that is ready to be sent.
+pub(crate) struct SealedBatch {
+    /// The blocks of each position.
+    pub(crate) blocks: Vec<Bytes>,
+    /// The object's data within those blocks, in order.
+    pub(crate) data: Vec<Bytes>,
+}
+
+impl Batch {
+    /// Starts a batch that will probably begin with block `first_block` of its chunks. The blocks then have the same
+    /// offset in their pages as in the chunk's file, so a volume can write them without a copy.
+    pub(crate) fn new(buffer: BudgetedBuffer, layout: BatchLayout, first_block: u32) -> Self {
+        let start = first_block as usize * FULL_BLOCK_BYTES % PAGE_BYTES;
+        Self { buffer, layout, start, bytes: 0, encoded: Vec::new() }
     }
 
     /// Bytes of data read so far.
@@ -41,75 +79,111 @@ impl StripeBuffer {
     }
 
     pub(crate) fn is_full(&self) -> bool {
-        self.bytes == self.data_fragments * BLOCK
+        self.bytes == self.layout.stripes * self.layout.stripe_bytes()
     }
 
-    /// Reads once from the source, directly into the buffer. Returns false at the end of the source. Cancel-safe.
+    /// Whether the batch has room for more than one stripe.
+    pub(crate) fn is_large(&self) -> bool {
+        self.layout.stripes > 1
+    }
+
+    fn fragment(&self, stripe: usize, position: usize, bytes: usize) -> Range<usize> {
+        let start = position * self.layout.area_bytes + self.start + stripe * FULL_BLOCK_BYTES;
+        start..start + bytes
+    }
+
+    /// The rest of the fragment that is being filled. The batch must not be full.
+    fn unfilled(&mut self) -> &mut [u8] {
+        let (number, data) = (self.bytes / BLOCK, self.layout.geometry.data());
+        let fragment = self.fragment(number / data, number % data, BLOCK);
+        &mut self.buffer.as_mut()[fragment][self.bytes % BLOCK..]
+    }
+
+    /// Reads once from the source, directly into the buffer, and returns the number of bytes. Cancel-safe.
     pub(crate) async fn read(
         &mut self,
         source: &mut (impl AsyncRead + Unpin + ?Sized),
-    ) -> io::Result<bool> {
-        let (fragment, at) = (self.bytes / BLOCK, self.bytes % BLOCK);
-        let destination = &mut self.buffer.as_mut()[fragment * FRAGMENT_STRIDE..][at..BLOCK];
-        let read = source.read(destination).await?;
+    ) -> io::Result<usize> {
+        if self.is_full() {
+            // The caller expects the end of the source, and treats a byte as an error.
+            return source.read(&mut [0]).await;
+        }
+        let read = source.read(self.unfilled()).await?;
         self.bytes += read;
-        Ok(read > 0)
+        Ok(read)
+    }
+
+    /// Appends data for which the batch has room.
+    pub(crate) fn append(&mut self, mut data: &[u8]) {
+        while !data.is_empty() {
+            let unfilled = self.unfilled();
+            let (run, rest) = data.split_at(data.len().min(unfilled.len()));
+            unfilled[..run.len()].copy_from_slice(run);
+            self.bytes += run.len();
+            data = rest;
+        }
+    }
+
+    /// Removes the data after the last whole stripe, and returns it.
+    pub(crate) fn take_partial_stripe(&mut self) -> Vec<u8> {
+        let stripe = self.bytes / self.layout.stripe_bytes();
+        let bytes = self.bytes % self.layout.stripe_bytes();
+        let mut data = Vec::with_capacity(bytes);
+        for position in 0..bytes.div_ceil(BLOCK) {
+            let fragment = self.fragment(stripe, position, BLOCK.min(bytes - data.len()));
+            data.extend_from_slice(&self.buffer.as_ref()[fragment]);
+        }
+        self.bytes -= bytes;
+        data
     }
 
     /// Redistributes the data of a partial last stripe over its shorter fragments, and pads them with zeros.
     fn pad(&mut self, stripe: &Stripe) {
-        let length = stripe.fragment_bytes();
-        let area = self.buffer.as_mut();
-        if length < BLOCK && self.data_fragments > 1 {
-            let mut data = Vec::with_capacity(self.bytes);
-            for from in area.chunks(FRAGMENT_STRIDE).take(self.data_fragments) {
-                let run = BLOCK.min(self.bytes - data.len());
-                data.extend_from_slice(&from[..run]);
-            }
-            for (j, to) in area.chunks_mut(FRAGMENT_STRIDE).take(self.data_fragments).enumerate() {
-                let range = stripe.fragment(j);
-                to[..range.len()].copy_from_slice(&data[range]);
-            }
-        }
-        for (j, fragment) in area.chunks_mut(FRAGMENT_STRIDE).take(self.data_fragments).enumerate()
-        {
-            fragment[stripe.fragment(j).len()..length].fill(0);
+        let data = self.take_partial_stripe();
+        self.bytes += data.len();
+        for position in 0..self.layout.geometry.data() {
+            let fragment =
+                self.fragment(stripe.number() as usize, position, stripe.fragment_bytes());
+            let data = &data[stripe.fragment(position)];
+            let (filled, padding) = self.buffer.as_mut()[fragment].split_at_mut(data.len());
+            filled.copy_from_slice(data);
+            padding.fill(0);
         }
     }
-}
 
-/// One position's block of a stripe: either a single slice, or a shared fragment followed by this position's checksums.
-pub(crate) type BlockSlices = [Bytes; 2];
-
-/// Returns the object data of an encoded stripe, `bytes` in all, in order and without copying.
-pub(crate) fn data_slices(
-    pieces: &[BlockSlices],
-    method: Method,
-    bytes: usize,
-) -> impl Iterator<Item = Bytes> {
-    let stripe = StripeGeometry::new(method).stripe(bytes as u64, 0);
-    let data = stripe.into_iter().flat_map(move |stripe| {
-        pieces
-            .iter()
-            .take(method.data())
-            .enumerate()
-            .map(move |(j, piece)| (piece, stripe.fragment(j)))
-    });
-    data.map(|([block, _], range)| block.slice(..range.len()))
-}
-
-/// Encodes the stripes of an object into blocks, and hashes the data as it passes.
-pub(crate) struct StripeEncoder {
-    method: Method,
-    codec: Option<Codec>,
-    hash: Box<blake3::Hasher>,
-    /// Whether to hash the data.
-    pub(crate) is_hashing: bool,
+    /// Gives the encoded stripes their place in a metachunk, and adds the checksums that depend on it.
+    pub(crate) fn seal(mut self, checksums: &mut MetachunkChecksums) -> SealedBatch {
+        let (mut data, mut area_bytes) = (Vec::new(), 0);
+        for (index, encoded) in std::mem::take(&mut self.encoded).into_iter().enumerate() {
+            let EncodedStripe { stripe, crc, fragment_crcs } = encoded;
+            let length = stripe.fragment_bytes();
+            for (position, seed) in checksums.seeds.iter().enumerate() {
+                let tail =
+                    seed.tail_from_plain(checksums.blocks, fragment_crcs[position], length, crc);
+                let end = self.fragment(index, position, length).end;
+                self.buffer.as_mut()[end..][..BLOCK_TAIL_BYTES].copy_from_slice(&tail);
+            }
+            for position in 0..self.layout.geometry.data() {
+                data.push(self.fragment(index, position, stripe.fragment(position).len()));
+            }
+            checksums.stripes.push(crc);
+            checksums.blocks += 1;
+            area_bytes += length + BLOCK_TAIL_BYTES;
+        }
+        let positions = 0..self.layout.geometry.width();
+        let areas =
+            Vec::from_iter(positions.map(|position| self.fragment(0, position, area_bytes)));
+        let buffer = Bytes::from_owner(self.buffer);
+        let slices = |ranges: Vec<_>| ranges.into_iter().map(|range| buffer.slice(range)).collect();
+        SealedBatch { blocks: slices(areas), data: slices(data) }
+    }
 }
 
 /// The checksum state of one metachunk.
 pub(crate) struct MetachunkChecksums {
     seeds: Vec<BlockSeed>,
+    /// The number of blocks in each chunk so far.
+    pub(crate) blocks: u32,
     /// Boxed, because the hasher is large and this struct is moved often.
     pub(crate) stripes: Box<StripesHash>,
 }
@@ -118,8 +192,17 @@ impl MetachunkChecksums {
     pub(crate) fn new(origin: BlobId, metachunk: u32, method: Method) -> Self {
         let seeds =
             (0..method.width() as u8).map(|p| BlockSeed::new(origin, metachunk, p)).collect();
-        Self { seeds, stripes: Box::new(StripesHash::new()) }
+        Self { seeds, blocks: 0, stripes: Box::new(StripesHash::new()) }
     }
+}
+
+/// Encodes the stripes of an object, and hashes the data as it passes.
+pub(crate) struct StripeEncoder {
+    /// `None` for replication.
+    codec: Option<Codec>,
+    hash: Box<blake3::Hasher>,
+    /// Whether to hash the data.
+    pub(crate) is_hashing: bool,
 }
 
 impl StripeEncoder {
@@ -131,7 +214,7 @@ impl StripeEncoder {
                     .map_err(|error| Error::internal(error.to_string()))?,
             ),
         };
-        Ok(Self { method, codec, hash: Box::new(blake3::Hasher::new()), is_hashing: true })
+        Ok(Self { codec, hash: Box::new(blake3::Hasher::new()), is_hashing: true })
     }
 
     /// The BLAKE3 of the data encoded so far.
@@ -139,87 +222,47 @@ impl StripeEncoder {
         model::Hash(*self.hash.finalize().as_bytes())
     }
 
-    /// Hashes, encodes and checksums a stripe while it is in the CPU cache. Returns each position's block.
-    pub(crate) fn encode(
-        &mut self,
-        mut input: StripeBuffer,
-        checksums: &mut MetachunkChecksums,
-        number: u32,
-    ) -> Result<Vec<BlockSlices>, Error> {
-        let geometry = StripeGeometry::new(self.method);
-        let bytes = input.bytes;
-        let stripe = geometry
-            .stripe(bytes as u64, 0)
-            .ok_or_else(|| Error::internal("cannot encode an empty stripe"))?;
-        input.pad(&stripe);
-        let length = stripe.fragment_bytes();
-        let area = input.buffer.as_mut();
-        let mut stripe_hasher = StripeHasher::new(length);
-        let mut crcs = [0; MAX_WIDTH];
-        for (j, fragment) in area.chunks(FRAGMENT_STRIDE).take(self.method.data()).enumerate() {
-            let data = &fragment[..stripe.fragment(j).len()];
-            if self.is_hashing {
-                self.hash.update(data);
+    /// Encodes the stripe that the last read has completed, if there is one, while it is in the CPU cache. At the end
+    /// of the source, a partial stripe counts as complete.
+    pub(crate) fn encode(&mut self, batch: &mut Batch, is_at_end: bool) -> Result<(), Error> {
+        let BatchLayout { geometry, area_bytes, .. } = batch.layout;
+        let index = batch.encoded.len();
+        let Some(stripe) = geometry.stripe(batch.bytes as u64, index as u32) else { return Ok(()) };
+        if stripe.data_bytes() < batch.layout.stripe_bytes() {
+            if !is_at_end {
+                return Ok(());
             }
-            crcs[j] = stripe_hasher.push(data);
+            batch.pad(&stripe);
         }
-        let stripe_crc = stripe_hasher.finish();
-        checksums.stripes.push(stripe_crc);
-        let pieces = match &self.codec {
+        let in_area = batch.fragment(index, 0, stripe.fragment_bytes());
+        let areas = batch.buffer.as_mut().chunks_mut(area_bytes);
+        let mut fragments = areas.map(|area| &mut area[in_area.clone()]);
+        let data = Vec::from_iter(fragments.by_ref().take(geometry.data()).map(|it| &*it));
+        let mut parity = Vec::from_iter(fragments);
+
+        let mut stripe_hasher = StripeHasher::new(stripe.fragment_bytes());
+        let mut fragment_crcs = [0; MAX_WIDTH];
+        for (position, fragment) in data.iter().enumerate() {
+            let unpadded = &fragment[..stripe.fragment(position).len()];
+            if self.is_hashing {
+                self.hash.update(unpadded);
+            }
+            fragment_crcs[position] = stripe_hasher.push(unpadded);
+        }
+        match &self.codec {
             Some(codec) => {
-                encode_parity(codec, area, length)?;
-                let k = codec.data();
-                for (p, (block, seed)) in
-                    area.chunks_mut(FRAGMENT_STRIDE).zip(&checksums.seeds).enumerate()
-                {
-                    let (fragment, rest) = block.split_at_mut(length);
-                    let tail = if p < k {
-                        seed.tail_from_plain(number, crcs[p], length, stripe_crc)
-                    } else {
-                        seed.tail(number, fragment, stripe_crc)
-                    };
-                    rest[..BLOCK_TAIL_BYTES].copy_from_slice(&tail);
+                let encoded = codec.encode(&data, &mut parity);
+                encoded.map_err(|error| Error::internal(error.to_string()))?;
+                for (crc, fragment) in fragment_crcs[data.len()..].iter_mut().zip(&parity) {
+                    *crc = fragment_crc(fragment);
                 }
-                let shared_buffer = Bytes::from_owner(input.buffer);
-                let block = |p| {
-                    shared_buffer
-                        .slice(p * FRAGMENT_STRIDE..p * FRAGMENT_STRIDE + length + BLOCK_TAIL_BYTES)
-                };
-                (0..codec.total()).map(|p| [block(p), Bytes::new()]).collect()
             }
             None => {
-                let tails = area[FRAGMENT_STRIDE..].chunks_mut(BLOCK_TAIL_BYTES);
-                for (to, seed) in tails.zip(&checksums.seeds) {
-                    to.copy_from_slice(&seed.tail_from_plain(number, crcs[0], length, stripe_crc));
-                }
-                let shared_buffer = Bytes::from_owner(input.buffer);
-                let tail = |p| {
-                    FRAGMENT_STRIDE + p * BLOCK_TAIL_BYTES
-                        ..FRAGMENT_STRIDE + (p + 1) * BLOCK_TAIL_BYTES
-                };
-                let positions = 0..self.method.width();
-                positions
-                    .map(|p| [shared_buffer.slice(..length), shared_buffer.slice(tail(p))])
-                    .collect()
+                parity.iter_mut().for_each(|copy| copy.copy_from_slice(data[0]));
+                fragment_crcs = [fragment_crcs[0]; MAX_WIDTH];
             }
-        };
-        Ok(pieces)
+        }
+        batch.encoded.push(EncodedStripe { stripe, crc: stripe_hasher.finish(), fragment_crcs });
+        Ok(())
     }
-}
-
-/// Writes the parity fragments after the data fragments.
-fn encode_parity(codec: &Codec, area: &mut [u8], length: usize) -> Result<(), Error> {
-    let k = codec.data();
-    let (data, parity) = area.split_at_mut(k * FRAGMENT_STRIDE);
-    let mut from: [&[u8]; MAX_WIDTH] = [&[]; MAX_WIDTH];
-    for (slot, fragment) in from.iter_mut().zip(data.chunks(FRAGMENT_STRIDE)) {
-        *slot = &fragment[..length];
-    }
-    let mut to: [&mut [u8]; MAX_WIDTH] = std::array::from_fn(|_| &mut [][..]);
-    for (slot, fragment) in to.iter_mut().zip(parity.chunks_mut(FRAGMENT_STRIDE)) {
-        *slot = &mut fragment[..length];
-    }
-    codec
-        .encode(&from[..k], &mut to[..codec.parity()])
-        .map_err(|error| Error::internal(error.to_string()))
 }

@@ -119,7 +119,7 @@ pub(crate) fn encrypt(
         encryptor: Encryptor::new(key),
         buffer: BytesMut::new(),
         size: 0,
-        md5: Some(hashers.md5()),
+        md5: Some(source.sha256.start(&hashers)),
         hasher: (with_hash || source.file_check.is_some()).then(blake3::Hasher::new),
         slot: slot.clone(),
         source,
@@ -158,7 +158,8 @@ impl SegmentReader {
             if let Some((file, hash)) = self.source.file_check.take().zip(hash) {
                 file.verify(hash).await?;
             }
-            self.slot.0.set(Plaintext { size: self.size, md5: md5.finish().await, hash }).ok();
+            let md5 = self.source.sha256.finish(md5).await;
+            self.slot.0.set(Plaintext { size: self.size, md5, hash }).ok();
         } else {
             self.md5 = Some(md5);
         }

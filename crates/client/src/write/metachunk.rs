@@ -10,7 +10,7 @@ use crate::{
         body_queue::BodyQueue,
         chunk_servers::{ChunkClient, VolumeRef},
     },
-    write::{encoder::BlockSlices, orphans::OrphanGuard},
+    write::orphans::OrphanGuard,
 };
 use bytes::Bytes;
 use driver::WritePlanDriver;
@@ -38,6 +38,11 @@ pub(crate) struct MetachunkPlacement {
 }
 
 impl MetachunkPlacement {
+    /// Whether all its volumes are disks of this process.
+    pub(crate) fn is_local(&self, servers: &ChunkClient) -> bool {
+        self.volumes.iter().flatten().all(|volume| servers.is_local(volume))
+    }
+
     /// Whether the placement's capabilities need renewal.
     pub(crate) fn is_stale(&self) -> bool {
         self.volumes.iter().flatten().chain(&self.spares).any(|v| v.capabilities.is_stale())
@@ -107,6 +112,7 @@ pub(crate) struct MetachunkOutcome {
 pub(crate) struct MetachunkWriter {
     context: Arc<WriteContext>,
     queues: Vec<BodyQueue>,
+    pub(crate) is_local: bool,
     /// The number of bytes queued for each position so far.
     bytes_queued: Arc<AtomicU64>,
     task: AbortOnDropHandle<Option<MetachunkOutcome>>,
@@ -130,14 +136,17 @@ impl MetachunkWriter {
             bytes_queued.clone(),
         );
         let task = AbortOnDropHandle::new(tokio::spawn(driver.run(placement.clone())));
-        Self { context, queues, bytes_queued, task }
+        let is_local = placement.is_local(&context.servers);
+        Self { context, queues, is_local, bytes_queued, task }
     }
 
-    /// Queues a stripe's blocks for their positions.
-    pub(crate) fn push(&self, pieces: Vec<BlockSlices>) {
-        let bytes = pieces.first().map_or(0, |p| p.iter().map(Bytes::len).sum());
-        for (queue, pieces) in self.queues.iter().zip(pieces) {
-            queue.push(pieces);
+    /// Queues a batch's blocks for their positions.
+    pub(crate) fn push(&self, blocks: Vec<Bytes>) {
+        let bytes = blocks.first().map_or(0, Bytes::len);
+        // A slice shows progress only once it is sent, and a link may be slow.
+        let slice_bytes = if self.is_local { usize::MAX } else { stripe::FULL_BLOCK_BYTES };
+        for (queue, blocks) in self.queues.iter().zip(blocks) {
+            queue.push(blocks.chunks(slice_bytes).map(|slice| blocks.slice_ref(slice)));
         }
         self.bytes_queued.fetch_add(bytes as u64, Relaxed);
     }

@@ -5,7 +5,10 @@
 
 use crate::{
     rpc::metadata::MetadataRpc,
-    write::{source::Source, source_file::FileChangeCheck},
+    write::{
+        source::{Sha256Slot, Source},
+        source_file::FileChangeCheck,
+    },
 };
 use parking_lot::Mutex;
 use std::{
@@ -55,6 +58,7 @@ pub(super) struct RewindableSource {
     recording: Arc<Mutex<Recording>>,
     size: Option<u64>,
     file_check: Option<FileChangeCheck>,
+    sha256: Sha256Slot,
 }
 
 impl RewindableSource {
@@ -69,7 +73,7 @@ impl RewindableSource {
             is_at_end: false,
         };
         let recording = Arc::new(Mutex::new(recording));
-        Self { recording, size: source.size, file_check: source.file_check }
+        Self { recording, size: source.size, file_check: source.file_check, sha256: source.sha256 }
     }
 
     /// The source for one attempt.
@@ -77,7 +81,7 @@ impl RewindableSource {
         let mut source = Source::reader(RecordingReader(self.recording.clone()));
         source.size = self.size;
         source.file_check = self.file_check.clone();
-        source
+        source.with_sha256(self.sha256.clone())
     }
 
     /// Returns to the start. Returns false if too much has been read.

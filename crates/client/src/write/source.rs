@@ -9,12 +9,14 @@ use crate::{
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
 use model::{Hash, ObjectName};
+use multimd5::{Hashers, Md5, Md5Stream};
 use std::{
     fmt,
     fs::{File, Metadata},
     io,
     path::Path,
     pin::Pin,
+    sync::{Arc, OnceLock},
     task::{Context, Poll},
 };
 use tokio::io::{AsyncRead, AsyncReadExt, ReadBuf};
@@ -25,6 +27,7 @@ pub struct Source {
     pub(crate) size: Option<u64>,
     /// The file behind the reader, if it must be checked for concurrent modification.
     pub(crate) file_check: Option<FileChangeCheck>,
+    pub(crate) sha256: Sha256Slot,
     name: Option<ObjectName>,
 }
 
@@ -37,7 +40,13 @@ impl fmt::Debug for Source {
 impl Source {
     /// Reads from `reader` until its end, directly into the upload's buffers.
     pub fn reader(reader: impl AsyncRead + Send + 'static) -> Self {
-        Self { reader: Box::pin(reader), size: None, file_check: None, name: None }
+        Self {
+            reader: Box::pin(reader),
+            size: None,
+            file_check: None,
+            sha256: Sha256Slot::default(),
+            name: None,
+        }
     }
 
     /// Reads a file, which also provides the size and the [name](Self::name). A pipe or a device is read until its end.
@@ -112,6 +121,12 @@ impl Source {
         self
     }
 
+    /// For gateways: an upload of chunks that computes the MD5 of this source also fills `slot`.
+    #[doc(hidden)]
+    pub fn with_sha256(self, slot: Sha256Slot) -> Self {
+        Self { sha256: slot, ..self }
+    }
+
     /// Reads up to `max` bytes ahead. If the source ends within them, its size becomes known.
     pub(crate) async fn read_ahead(mut self, max: u64) -> Result<Self, Error> {
         let prefix = self.read_beyond(max, Vec::new()).await?;
@@ -141,6 +156,35 @@ impl Source {
         let mut reader = (&mut self.reader).take(max.saturating_add(1));
         while reader.read_buf(&mut bytes).await.map_err(read_error)? > 0 {}
         Ok(bytes)
+    }
+}
+
+/// Receives the SHA-256 of a source, which costs little beside its MD5. The default one stays empty.
+#[derive(Clone, Default)]
+pub struct Sha256Slot(Option<Arc<OnceLock<[u8; 32]>>>);
+
+impl Sha256Slot {
+    /// `None` if this processor cannot compute both hashes together.
+    pub fn new() -> Option<Self> {
+        Md5::with_sha256().map(|_| Self(Some(Arc::default())))
+    }
+
+    /// The digest, once the upload has read all data.
+    pub fn get(&self) -> Option<[u8; 32]> {
+        self.0.as_ref()?.get().copied()
+    }
+
+    pub(crate) fn start(&self, hashers: &Hashers) -> Md5Stream {
+        hashers.stream(self.0.as_ref().and_then(|_| Md5::with_sha256()).unwrap_or_default())
+    }
+
+    /// Fills the slot, and returns the MD5.
+    pub(crate) async fn finish(&self, stream: Md5Stream) -> [u8; 16] {
+        let hashes = stream.into_state().await;
+        if let Some((slot, sha256)) = self.0.as_ref().zip(hashes.sha256()) {
+            slot.set(sha256).ok();
+        }
+        hashes.finish()
     }
 }
 

@@ -1,4 +1,4 @@
-//! Writes an object's data: cuts the source into stripes, and groups the stripes into metachunks.
+//! Writes an object's data: cuts the source into batches of stripes, and groups them into metachunks.
 
 mod rewrite;
 
@@ -7,7 +7,7 @@ use crate::{
     error::VolumeFailure,
     memory::{TransferMemory, TransferWindow},
     write::{
-        encoder::{self, MetachunkChecksums, StripeBuffer, StripeEncoder, buffer_bytes},
+        encoder::{Batch, BatchLayout, MetachunkChecksums, StripeEncoder},
         metachunk::{MetachunkPlacement, MetachunkWriter, WriteContext},
         prepare::QuotaWatch,
         source::{Source, read_error},
@@ -20,7 +20,7 @@ use model::{
     AccountName, BlobId, ContainerName, FooterMark, Hash, Label, Metachunk, Method, ObjectName,
     Policy, VolumeId,
 };
-use multimd5::Md5Stream;
+use multimd5::{Hashers, Md5Stream};
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
@@ -29,14 +29,22 @@ use std::{
 use stripe::{StoredFooter, StripeGeometry};
 use tokio::{
     io::AsyncRead,
-    time::{Instant, timeout_at},
+    time::{Instant, sleep_until},
 };
 use tokio_util::task::AbortOnDropHandle;
 
-/// The number of stripes that an upload keeps in memory. If they are small, it keeps `BYTES_IN_FLIGHT` instead, so that
-/// the encoder and the connections do not wait for each other.
-const STRIPES_IN_FLIGHT: u32 = 4;
-const BYTES_IN_FLIGHT: u64 = 1 << 20;
+/// The number of batches that an upload keeps in memory.
+const BATCHES_IN_FLIGHT: u32 = 4;
+
+/// The most stripes in a batch for the disks of this process, which write each position's blocks with one call.
+const MAX_LOCAL_STRIPES: u32 = 16;
+
+/// The same for other servers. Their links would stand idle while a large batch is filled.
+const MAX_STRIPES: u32 = 4;
+
+/// A batch has no more stripes than the source supplies in this time. After twice the time it is sent as it is, so a
+/// source that pauses holds only one stripe.
+const BATCH_TIME: Duration = Duration::from_millis(100);
 
 /// If the source does not fill a stripe within this time, the metachunk is closed before that stripe, so that chunk
 /// servers need not wait.
@@ -54,14 +62,9 @@ const AVOID_DURATION: Duration = Duration::from_secs(10);
 /// Maximum number of metachunks placed by one call.
 pub(crate) const MAX_PLACEMENTS: u32 = 16;
 
-/// The number of stripes that an upload keeps in memory.
-fn window_stripes(method: Method) -> u32 {
-    STRIPES_IN_FLIGHT.max((BYTES_IN_FLIGHT / StripeGeometry::new(method).stripe_bytes()) as u32)
-}
-
-/// The most that an upload reads of its source before all servers have accepted it.
+/// The most that an upload reads of its source before all other servers have accepted it.
 pub(crate) fn window_bytes(method: Method) -> u64 {
-    u64::from(window_stripes(method)) * StripeGeometry::new(method).stripe_bytes()
+    u64::from(BATCHES_IN_FLIGHT) * StripeGeometry::new(method).stripe_bytes()
 }
 
 /// Chooses the volumes for metachunks.
@@ -81,8 +84,8 @@ pub(crate) struct WriteSpec {
     pub(crate) object: ObjectName,
     pub(crate) content: BlobId,
     pub(crate) policy: Policy,
-    /// The stream that computes the MD5, if it was requested.
-    pub(crate) md5: Option<Md5Stream>,
+    /// The threads that compute the MD5, if it was requested.
+    pub(crate) hashers: Option<Hashers>,
     /// The expected length, if the caller specified one.
     pub(crate) length: Option<u64>,
     pub(crate) quota: Option<Box<QuotaWatch>>,
@@ -106,7 +109,6 @@ struct OpenMetachunk {
     placement: MetachunkPlacement,
     writer: MetachunkWriter,
     checksums: MetachunkChecksums,
-    stripes: u32,
     bytes: u64,
     /// The content id of its footers. It is final once the metachunk is closed.
     content: BlobId,
@@ -131,6 +133,9 @@ pub(crate) struct DataWriter {
     memory: TransferMemory,
     window: TransferWindow,
     encoder: StripeEncoder,
+    /// How many stripes the source supplies in `BATCH_TIME`, by its last batch.
+    source_stripes: u32,
+    md5: Option<Md5Stream>,
     /// Placements for the next metachunks.
     placements: VecDeque<MetachunkPlacement>,
     /// A request for more placements that is in flight.
@@ -163,7 +168,6 @@ impl DataWriter {
         memory: TransferMemory,
         placements: Vec<MetachunkPlacement>,
     ) -> Result<Self, Error> {
-        let window = window_stripes(spec.policy.method);
         let encoder = StripeEncoder::new(spec.policy.method)?;
         let done = WrittenData {
             metachunks: Vec::new(),
@@ -177,8 +181,10 @@ impl DataWriter {
             context,
             placer,
             memory,
-            window: TransferWindow::new(window),
+            window: TransferWindow::new(BATCHES_IN_FLIGHT),
             encoder,
+            source_stripes: u32::MAX,
+            md5: None,
             placements: placements.into(),
             placement_task: None,
             next_placement_count: 1,
@@ -201,6 +207,7 @@ impl DataWriter {
     /// Writes the whole source. After an error, none of the chunks is usable.
     pub(crate) async fn write(mut self, mut source: Source) -> Result<WrittenData, Error> {
         let failed = self.context.failed.clone();
+        self.md5 = self.spec.hashers.as_ref().map(|hashers| source.sha256.start(hashers));
         // A failed metachunk stops the upload, even while it waits for the source.
         let written = tokio::select! {
             biased;
@@ -218,8 +225,8 @@ impl DataWriter {
             (Ok(()), Some(file)) => file.verify(self.written.hash).await.map_err(Error::Source)?,
             (written, _) => written?,
         }
-        if let Some(md5) = self.spec.md5 {
-            self.written.md5 = Some(md5.finish().await);
+        if let Some(md5) = self.md5 {
+            self.written.md5 = Some(source.sha256.finish(md5).await);
         }
         Ok(self.written)
     }
@@ -234,21 +241,27 @@ impl DataWriter {
         &mut self,
         source: &mut (impl AsyncRead + Unpin + ?Sized),
     ) -> Result<(), Error> {
-        let mut active = None;
+        let (mut active, mut partial_stripe) = (None, Vec::new());
         loop {
-            let bytes = buffer_bytes(self.spec.policy.method);
-            let buffer = self.memory.buffer(&self.window, bytes).await;
+            let mut batch = self.new_batch(active.as_ref()).await;
             // A failure frees the window. Reading on would keep the upload from starting again.
             if self.context.failed.is_cancelled() {
                 return Err(self.context.take_error());
             }
-            let mut input = StripeBuffer::new(buffer, self.spec.policy.method);
-            let more = self.fill(source, &mut input, &mut active).await?;
+            batch.append(&std::mem::take(&mut partial_stripe));
+            let began = Instant::now();
+            let more = self.fill(source, &mut batch, &mut active).await?;
+            if more {
+                partial_stripe = batch.take_partial_stripe();
+                let share = BATCH_TIME.div_duration_f64(began.elapsed());
+                self.source_stripes =
+                    (share * batch.bytes() as f64 / self.stripe_bytes() as f64) as u32;
+            }
             if let Some(quota) = &mut self.spec.quota {
                 quota.check(self.written.size).await?;
             }
-            if input.bytes() > 0 {
-                self.send(input, &mut active).await?;
+            if batch.bytes() > 0 {
+                self.send(batch, &mut active).await?;
             }
             if !more {
                 break;
@@ -258,6 +271,45 @@ impl DataWriter {
         self.is_at_end = true;
         self.close_metachunk(active.take()).await?;
         self.finish_all().await
+    }
+
+    fn stripe_bytes(&self) -> u64 {
+        StripeGeometry::new(self.spec.policy.method).stripe_bytes()
+    }
+
+    /// Waits for the memory of one stripe, and returns the largest batch that is useful and that the process can spare.
+    async fn new_batch(&self, active: Option<&OpenMetachunk>) -> Batch {
+        let method = self.spec.policy.method;
+        let least = BatchLayout::new(method, 1);
+        let mut permit = self.memory.reserve(&self.window, least.buffer_bytes()).await;
+        let first_block = active.map_or(0, |active| active.checksums.blocks);
+        let mut stripes =
+            self.useful_stripes(active).min(self.spec.policy.chunk_blocks - first_block);
+        while stripes > 1 {
+            let layout = BatchLayout::new(method, stripes);
+            match self.memory.larger_buffer(permit, layout.buffer_bytes()) {
+                Ok(buffer) => return Batch::new(buffer, layout, first_block),
+                Err(unused) => permit = unused,
+            }
+            stripes = stripes.next_power_of_two() / 2;
+        }
+        Batch::new(self.memory.buffer_for(permit, least.buffer_bytes()), least, first_block)
+    }
+
+    fn useful_stripes(&self, active: Option<&OpenMetachunk>) -> u32 {
+        let is_local = match active {
+            Some(active) => active.writer.is_local,
+            None => self.placements.front().is_some_and(|it| it.is_local(&self.context.servers)),
+        };
+        let is_accepted = self.written.size > window_bytes(self.spec.policy.method);
+        let limit = match is_local {
+            true => MAX_LOCAL_STRIPES,
+            false if is_accepted => MAX_STRIPES,
+            false => 1,
+        };
+        let sent = self.closed_bytes + active.map_or(0, |active| active.bytes);
+        let unsent = self.spec.length.map_or(u64::MAX, |length| length.saturating_sub(sent));
+        unsent.div_ceil(self.stripe_bytes()).min(limit.min(self.source_stripes).into()) as u32
     }
 
     async fn finish_all(&mut self) -> Result<(), Error> {
@@ -287,49 +339,46 @@ impl DataWriter {
         self.written.failures.extend(failures);
     }
 
-    /// Fills a stripe, and returns false if the source ended. Opens a metachunk as soon as its first byte arrives. If
-    /// the source stalls or a server is lost, closes the current metachunk; the next one then opens when the stripe is full.
+    /// Fills and encodes a batch, and returns false if the source ended. Opens a metachunk as soon as its first byte
+    /// arrives. If the source stalls or a server is lost, closes the current metachunk; the next one then opens when the
+    /// batch is sent.
     async fn fill(
         &mut self,
         source: &mut (impl AsyncRead + Unpin + ?Sized),
-        input: &mut StripeBuffer,
+        batch: &mut Batch,
         active: &mut Option<OpenMetachunk>,
     ) -> Result<bool, Error> {
-        let mut stall_deadline = Some(Instant::now() + self.spec.stall_timeout);
-        while !input.is_full() {
-            let before = input.bytes();
-            let read = async {
-                match stall_deadline {
-                    Some(stall_deadline) if active.is_some() => {
-                        timeout_at(stall_deadline, input.read(source)).await.ok()
+        let time_limit = if batch.is_large() { 2 * BATCH_TIME } else { self.spec.stall_timeout };
+        let mut deadline = std::pin::pin!(sleep_until(Instant::now() + time_limit));
+        let mut may_open = true;
+        // The end of the source is awaited with its last batch, so that the footers follow that at once.
+        while !batch.is_full() || self.spec.length == Some(self.written.size) {
+            let read = tokio::select! {
+                biased;
+                () = self.context.disturbed.notified(), if self.moves < MAX_MOVES => {
+                    may_open = false;
+                    Box::pin(self.move_to_other_volumes(active.take())).await?;
+                    continue;
+                }
+                read = batch.read(source) => read.map_err(read_error)?,
+                () = &mut deadline, if batch.is_large() || active.is_some() => {
+                    if batch.is_large() {
+                        break;
                     }
-                    _ => Some(input.read(source).await),
+                    may_open = false;
+                    self.close_metachunk(active.take()).await?;
+                    continue;
                 }
             };
-            let more = tokio::select! {
-                biased;
-                () = self.context.disturbed.notified(), if self.moves < MAX_MOVES => None,
-                more = read => Some(more),
-            };
-            let Some(more) = more else {
-                stall_deadline = None;
-                Box::pin(self.move_to_other_volumes(active.take())).await?;
-                continue;
-            };
-            let Some(more) = more else {
-                stall_deadline = None;
-                self.close_metachunk(active.take()).await?;
-                continue;
-            };
-            let more = more.map_err(read_error)?;
-            self.written.size += (input.bytes() - before) as u64;
+            self.written.size += read as u64;
             self.check_length(false)?;
-            if !more {
+            self.encoder.encode(batch, read == 0)?;
+            if read == 0 {
                 return Ok(false);
             }
-            if active.is_none() && stall_deadline.is_some() {
+            if active.is_none() && may_open {
                 *active = Some(self.open_metachunk().await?);
-                stall_deadline = Some(Instant::now() + self.spec.stall_timeout);
+                deadline.as_mut().reset(Instant::now() + time_limit);
             }
         }
         Ok(true)
@@ -376,7 +425,7 @@ impl DataWriter {
         let writer = MetachunkWriter::open(self.context.clone(), number, &placement);
         let checksums = MetachunkChecksums::new(self.context.blob, number, self.spec.policy.method);
         let content = self.spec.content;
-        OpenMetachunk { number, placement, writer, checksums, stripes: 0, bytes: 0, content }
+        OpenMetachunk { number, placement, writer, checksums, bytes: 0, content }
     }
 
     /// Requests more placements. The number doubles each time, because a long upload is likely to continue.
@@ -392,38 +441,31 @@ impl DataWriter {
         AbortOnDropHandle::new(tokio::spawn(self.placer.place(count, avoid)))
     }
 
-    /// Encodes a stripe, and passes it to its metachunk.
+    /// Passes a batch to its metachunk.
     async fn send(
         &mut self,
-        input: StripeBuffer,
+        batch: Batch,
         active: &mut Option<OpenMetachunk>,
     ) -> Result<(), Error> {
         let mut current = match active.take() {
             Some(current) => current,
-            // The previous metachunk was closed because the source stalled during this stripe.
+            // The previous metachunk was closed during this batch.
             None => self.open_metachunk().await?,
         };
-        let bytes = input.bytes();
-        current.bytes += bytes as u64;
-        let pieces = self.encoder.encode(input, &mut current.checksums, current.stripes)?;
-        let data = encoder::data_slices(&pieces, self.spec.policy.method, bytes);
-        let data: Vec<Bytes> = data.filter(|_| self.spec.md5.is_some()).collect();
-        current.writer.push(pieces);
-        // The MD5 is computed while the stripe is sent. The stripe holds its window slot until it is both hashed and
-        // sent, which also bounds the MD5 queue.
-        for piece in data {
-            if let Some(md5) = &mut self.spec.md5 {
-                md5.update(piece).await;
-            }
+        current.bytes += batch.bytes() as u64;
+        let sealed = batch.seal(&mut current.checksums);
+        current.writer.push(sealed.blocks);
+        // The batch holds its window slot until it is both hashed and sent.
+        if let Some(md5) = &mut self.md5 {
+            md5.push(sealed.data);
         }
-        current.stripes += 1;
         let blocks = self.spec.policy.chunk_blocks;
-        if current.stripes == blocks {
+        if current.checksums.blocks == blocks {
             return self.close_metachunk(Some(current)).await;
         }
         let more_expected = self.spec.length.is_none_or(|length| length > self.written.size);
         let none_placed = self.placements.is_empty() && self.placement_task.is_none();
-        if current.stripes == blocks.div_ceil(2) && more_expected && none_placed {
+        if current.checksums.blocks >= blocks.div_ceil(2) && more_expected && none_placed {
             self.placement_task = Some(self.place_more());
         }
         *active = Some(current);
@@ -434,7 +476,7 @@ impl DataWriter {
     /// metachunk without data is discarded.
     async fn close_metachunk(&mut self, active: Option<OpenMetachunk>) -> Result<(), Error> {
         let Some(mut active) = active else { return Ok(()) };
-        if active.stripes == 0 {
+        if active.bytes == 0 {
             // The next metachunk reuses this number, but with a new placement: a server may not have noticed yet that
             // its chunk was abandoned.
             self.next_number = active.number;
@@ -459,10 +501,9 @@ impl DataWriter {
             content = Label::content_with_time(content, self.context.blob, now);
         }
         // A last stripe that is not full can fill the metachunk before the writer has noticed the end of the source.
-        let stripe_bytes = StripeGeometry::new(self.spec.policy.method).stripe_bytes();
         let is_last = self.is_at_end
             || self.spec.length == Some(self.closed_bytes)
-            || !self.closed_bytes.is_multiple_of(stripe_bytes);
+            || !self.closed_bytes.is_multiple_of(self.stripe_bytes());
         if is_last {
             FooterMark::Last.apply(content)
         } else if self.spec.length.is_some() {

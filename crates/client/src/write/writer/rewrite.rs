@@ -10,7 +10,7 @@ use crate::{
     read::blocks::{BlockStream, ChunkSource, needed_positions, stripe_slices},
     rpc::chunk_servers::ChunkClient,
     write::{
-        encoder::{StripeBuffer, StripeEncoder, buffer_bytes},
+        encoder::{Batch, BatchLayout, StripeEncoder},
         metachunk::MetachunkPlacement,
     },
 };
@@ -118,22 +118,17 @@ impl DataWriter {
         encoder.is_hashing = false;
         // The upload's own window may hold a stripe that is half filled.
         let window = TransferWindow::new(STRIPES_IN_FLIGHT);
+        let layout = BatchLayout::new(method, 1);
         let mut new = self.open_at(old.number, placement);
         for range in source.stripes.clone() {
-            let buffer = self.memory.buffer(&window, buffer_bytes(method)).await;
-            let mut input = StripeBuffer::new(buffer, method);
+            let buffer = self.memory.buffer(&window, layout.buffer_bytes()).await;
+            let mut batch = Batch::new(buffer, layout, new.checksums.blocks);
             for slice in source.read(&mut reader, method, &range).await? {
-                let mut rest = &slice[..];
-                while !rest.is_empty() {
-                    input
-                        .read(&mut rest)
-                        .await
-                        .map_err(|error| Error::internal(error.to_string()))?;
-                }
+                batch.append(&slice);
             }
-            new.bytes += input.bytes() as u64;
-            new.writer.push(encoder.encode(input, &mut new.checksums, new.stripes)?);
-            new.stripes += 1;
+            encoder.encode(&mut batch, true)?;
+            new.bytes += batch.bytes() as u64;
+            new.writer.push(batch.seal(&mut new.checksums).blocks);
         }
         if new.bytes != old.bytes
             || new.checksums.stripes.finish() != old.checksums.stripes.finish()
