@@ -6,14 +6,14 @@ use crate::{
     s3::error::{Result, S3Error},
 };
 use bytes::Bytes;
-use client::ChecksumAlgorithm;
+use client::{ChecksumAlgorithm, Sha256Slot};
 use futures::{StreamExt, TryStreamExt, stream::BoxStream};
 use http::{HeaderMap, header};
 use md5::{Digest, Md5};
 pub use s3::body::BodyChecksums;
 use s3::{
     Code,
-    body::{BodyDecoder, FinishedBody},
+    body::{BodyDecoder, FinishedBody, SignedHash},
     operation::Operation,
     signature::BodyFraming,
     xml::XmlElement,
@@ -51,7 +51,11 @@ pub struct IncomingData {
 }
 
 /// The pending verification result of a body.
-pub struct PendingVerification(oneshot::Receiver<FinishedBody>);
+pub struct PendingVerification {
+    body: oneshot::Receiver<FinishedBody>,
+    /// Set if the upload computes the SHA-256 together with the MD5.
+    sha256: Option<(SignedHash, Sha256Slot)>,
+}
 
 impl S3RequestBody {
     /// Wraps a request's body with the framing that its headers declare.
@@ -78,14 +82,24 @@ impl S3RequestBody {
             let message = "You must provide the Content-Length HTTP header.";
             return Err(Code::MissingContentLength.because(message).into());
         }
-        let decoder =
+        let mut decoder =
             BodyDecoder::for_object(self.framing.clone(), headers, 0..=max, stored_algorithm)?;
+        let length = decoder.length().unwrap_or(0);
+        // The library computes the SHA-256 only of data that it writes as chunks.
+        if length > model::MAX_SMALL_BYTES
+            && let Some(slot) = Sha256Slot::new()
+            && let Some(signed) = decoder.take_signed_hash()
+        {
+            let mut incoming = IncomingData::new(self.raw(), decoder);
+            incoming.check.sha256 = Some((signed, slot));
+            return Ok(incoming);
+        }
         let mut incoming = IncomingData::new(self.raw(), decoder);
         let signed = matches!(
             self.framing,
             BodyFraming::Hashed(_) | BodyFraming::Chunks { chain: Some(_), .. }
         );
-        if signed && incoming.length.is_some_and(|length| length >= READ_AHEAD_FROM_BYTES) {
+        if signed && length >= READ_AHEAD_FROM_BYTES {
             incoming.frames = read_ahead(incoming.frames);
         }
         Ok(incoming)
@@ -127,7 +141,7 @@ impl IncomingData {
         let (verdict, check) = oneshot::channel();
         let decoding = Box::new(DecodingStream { raw, input: Bytes::new(), decoder, verdict });
         let frames = futures::stream::try_unfold(decoding, DecodingStream::step).fuse().boxed();
-        Self { length, frames, check: PendingVerification(check) }
+        Self { length, frames, check: PendingVerification { body: check, sha256: None } }
     }
 }
 
@@ -155,15 +169,23 @@ impl DecodingStream {
 }
 
 impl PendingVerification {
+    /// The slot that the upload's source must have.
+    pub fn sha256_slot(&self) -> Sha256Slot {
+        self.sha256.as_ref().map(|(_, slot)| slot.clone()).unwrap_or_default()
+    }
+
     /// Returns the checksums if the body is complete and, given this MD5, matches the request's headers.
     pub fn finish(self, md5: [u8; 16]) -> s3::Result<BodyChecksums> {
         self.into_finished_body()?.finish(|| md5)
     }
 
     fn into_finished_body(mut self) -> s3::Result<FinishedBody> {
-        self.0
-            .try_recv()
-            .map_err(|_| Code::IncompleteBody.because("The request body is incomplete."))
+        let incomplete = || Code::IncompleteBody.because("The request body is incomplete.");
+        let body = self.body.try_recv().map_err(|_| incomplete())?;
+        if let Some((signed, slot)) = self.sha256 {
+            signed.check(&slot.get().ok_or_else(incomplete)?)?;
+        }
+        Ok(body)
     }
 }
 

@@ -35,8 +35,27 @@ pub struct BodyDecoder {
 
 enum FramingState {
     Plain,
-    Hashed { signed: [u8; 32], sha256: Box<Context> },
+    Hashed { signed: SignedHash, sha256: Box<Context> },
     Chunks(ChunkDecoder),
+}
+
+/// The SHA-256 that the request's signature covers.
+#[derive(Clone, Copy)]
+#[must_use]
+pub struct SignedHash([u8; 32]);
+
+impl SignedHash {
+    /// # Errors
+    /// The body has another SHA-256.
+    pub fn check(self, computed: &[u8]) -> Result<()> {
+        if computed == self.0 {
+            return Ok(());
+        }
+        Err(Code::XAmzContentSHA256Mismatch
+            .because("The header x-amz-content-sha256 is not the SHA-256 of the body.")
+            .detail("ClientComputedContentSHA256", hex::encode(self.0))
+            .detail("S3ComputedContentSHA256", hex::encode(computed)))
+    }
 }
 
 /// A body that is verified except for its MD5. The decoder does not compute the MD5, because the client library
@@ -107,9 +126,10 @@ impl BodyDecoder {
     ) -> Self {
         let frame = match framing {
             BodyFraming::Unsigned => FramingState::Plain,
-            BodyFraming::Hashed(signed) => {
-                FramingState::Hashed { signed, sha256: Box::new(Context::new(&SHA256)) }
-            }
+            BodyFraming::Hashed(signed) => FramingState::Hashed {
+                signed: SignedHash(signed),
+                sha256: Box::new(Context::new(&SHA256)),
+            },
             BodyFraming::Chunks { chain, .. } => FramingState::Chunks(ChunkDecoder::new(chain)),
         };
         let declared_algorithm = declared.as_ref().map(DeclaredChecksum::algorithm);
@@ -125,6 +145,14 @@ impl BodyDecoder {
             stored_hasher: ChecksumHasher::new(stored_algorithm),
             declared_hasher: other,
         }
+    }
+
+    /// If the whole body is signed, leaves the computation of its SHA-256 to the caller, and returns the check that the
+    /// caller must then make.
+    pub fn take_signed_hash(&mut self) -> Option<SignedHash> {
+        let FramingState::Hashed { signed, .. } = self.framing else { return None };
+        self.framing = FramingState::Plain;
+        Some(signed)
     }
 
     /// The declared number of decoded bytes.
@@ -186,13 +214,9 @@ impl FramingState {
         match self {
             Self::Plain => Ok(None),
             Self::Chunks(chunks) => chunks.end(),
-            Self::Hashed { signed, sha256 } => match sha256.finish() {
-                computed if computed.as_ref() == signed => Ok(None),
-                computed => Err(Code::XAmzContentSHA256Mismatch
-                    .because("The header x-amz-content-sha256 is not the SHA-256 of the body.")
-                    .detail("ClientComputedContentSHA256", hex::encode(signed))
-                    .detail("S3ComputedContentSHA256", hex::encode(computed))),
-            },
+            Self::Hashed { signed, sha256 } => {
+                signed.check(sha256.finish().as_ref()).map(|()| None)
+            }
         }
     }
 }

@@ -36,7 +36,8 @@ pub struct UploadInput {
 impl UploadInput {
     /// The body of a request.
     pub fn of_body(IncomingData { length, frames, check }: IncomingData) -> Self {
-        Self::new(Source::stream(frames), length, move |md5| check.finish(md5))
+        let source = Source::stream(frames).with_sha256(check.sha256_slot());
+        Self::new(source, length, move |md5| check.finish(md5))
     }
 
     /// A range of an existing object's data, with a new checksum.
