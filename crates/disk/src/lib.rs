@@ -114,6 +114,11 @@ pub trait File: Send + Sync {
     }
     /// Makes the data, and the size if it changed, survive a power loss (fdatasync).
     fn sync_data(&self) -> io::Result<()>;
+    /// Makes all data and names of the file's file system survive a power loss (syncfs), where
+    /// [`Disk::can_sync_file_system`] is true. Fails if any write has failed there since this file was opened.
+    fn sync_file_system(&self) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
     /// Starts the writeback of a range, without waiting and without any guarantee, and drops its clean pages from the
     /// page cache. A length of 0 reaches to the end of the file.
     fn start_writeback(&self, offset: u64, len: u64) -> io::Result<()>;
@@ -140,6 +145,10 @@ pub trait Disk: Send + Sync + 'static {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>>;
     /// Whether the file system that holds `path` is known to open a cached file without asking a device or a server.
     fn can_open_cached(&self, _path: &Path) -> bool {
+        false
+    }
+    /// Whether [`File::sync_file_system`] is known to keep its promise at `path`, and files are overwritten in place.
+    fn can_sync_file_system(&self, _path: &Path) -> bool {
         false
     }
     /// Opens a regular file for reading if the kernel has its path cached, and returns it with its length. It needs no

@@ -37,8 +37,10 @@ const TMPFS: u32 = 0x0102_1994;
 
 const BTRFS: u32 = 0x9123_683e;
 
-/// The magic numbers of ext4, XFS, Btrfs and tmpfs.
-const LOCAL_FILE_SYSTEMS: [u32; 4] = [0xef53, 0x5846_5342, BTRFS, TMPFS];
+const EXT4: u32 = 0xef53;
+const XFS: u32 = 0x5846_5342;
+
+const LOCAL_FILE_SYSTEMS: [u32; 4] = [EXT4, XFS, BTRFS, TMPFS];
 
 /// The magic numbers of Btrfs, ZFS and bcachefs.
 const COPY_ON_WRITE_FILE_SYSTEMS: [u32; 3] = [BTRFS, 0x2fc1_2fc1, 0xca45_1a4e];
@@ -162,6 +164,10 @@ impl File for OsFile {
         self.0.sync_data()
     }
 
+    fn sync_file_system(&self) -> io::Result<()> {
+        Ok(rustix::fs::syncfs(&self.0)?)
+    }
+
     fn start_writeback(&self, offset: u64, len: u64) -> io::Result<()> {
         // posix_fadvise(DONTNEED) starts an asynchronous writeback of dirty pages on Linux and
         // drops only pages that are already clean.
@@ -232,6 +238,16 @@ impl Disk for OsDisk {
     fn can_open_cached(&self, path: &Path) -> bool {
         rustix::fs::statfs(path)
             .is_ok_and(|stat| LOCAL_FILE_SYSTEMS.contains(&(stat.f_type as u32)))
+    }
+
+    fn can_sync_file_system(&self, path: &Path) -> bool {
+        let release = read_table("/proc/sys/kernel/osrelease");
+        let version =
+            Vec::from_iter(release.split('.').take(2).map_while(|it| it.parse::<u32>().ok()));
+        // Earlier kernels do not report every error.
+        version[..] >= [5, 17][..]
+            && rustix::fs::statfs(path)
+                .is_ok_and(|stat| [EXT4, XFS].contains(&(stat.f_type as u32)))
     }
 
     fn open_cached(&self, path: &Path) -> Option<(Arc<dyn File>, u64)> {

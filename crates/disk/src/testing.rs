@@ -100,6 +100,7 @@ struct DiskState {
     faults: DiskFaults,
     sync_stop: Option<SyncStop>,
     stopped: bool,
+    spins: bool,
     /// Whether an operation has failed for lack of power since the last start.
     is_power_cut: bool,
     file_syncs: u64,
@@ -144,10 +145,16 @@ impl DiskDevice {
             faults: DiskFaults::default(),
             sync_stop: None,
             stopped: false,
+            spins: false,
             is_power_cut: false,
             file_syncs: 0,
             watcher,
         })))
+    }
+
+    /// Whether the disk reports that it is a hard disk, and can sync all its files at once.
+    pub fn set_spins(&self, spins: bool) {
+        self.0.lock().spins = spins;
     }
 
     /// Returns a handle for a new process.
@@ -232,6 +239,13 @@ impl DiskDevice {
             Some(NameTarget::File(id)) => state.inodes.get(&id).is_some_and(Inode::is_synced),
             _ => false,
         }
+    }
+
+    /// The bytes of a file that are certain to survive a power cut.
+    pub fn synced_bytes(&self, path: &Path) -> Option<Vec<u8>> {
+        let state = self.0.lock();
+        let NameTarget::File(id) = state.names.synced(path)? else { return None };
+        Some(state.inodes.get(&id)?.synced_bytes())
     }
 
     /// Flips a random bit of a stored file. Returns whether it did.

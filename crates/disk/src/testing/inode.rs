@@ -102,6 +102,11 @@ impl Inode {
         self.unsynced.is_empty()
     }
 
+    /// The durable bytes, without the zeros that a change of the length has added.
+    pub fn synced_bytes(&self) -> Vec<u8> {
+        self.synced.bytes.clone()
+    }
+
     /// Whether an unsynced write contains these bytes.
     pub fn has_unsynced(&self, marker: &[u8]) -> bool {
         self.unsynced.iter().any(|change| match change {

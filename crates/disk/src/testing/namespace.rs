@@ -212,6 +212,11 @@ impl Namespace {
         self.unsynced.retain(|change| !change.0.iter().all(|(path, _)| settled.contains(path)));
     }
 
+    /// Makes all entries durable.
+    pub fn sync_all(&mut self) {
+        self.lose_power(|| false);
+    }
+
     /// Returns a fully synced copy.
     pub fn copy(&self) -> Self {
         Self { current: self.current.clone(), synced: self.current.clone(), unsynced: Vec::new() }

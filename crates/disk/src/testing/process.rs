@@ -5,7 +5,7 @@ use super::{
     inode::{FileChange, Inode},
     namespace::NameTarget,
 };
-use crate::{DirEntry, Disk, DiskSpace, File, OpenMode};
+use crate::{DirEntry, Disk, DiskHardware, DiskSpace, File, OpenMode};
 use parking_lot::MutexGuard;
 use std::{
     io::{self, ErrorKind, IoSlice},
@@ -154,6 +154,15 @@ impl File for Handle {
         Ok(())
     }
 
+    fn sync_file_system(&self) -> io::Result<()> {
+        let mut state = self.disk.begin_sync("syncfs", &self.path)?;
+        if !state.faults.ignores_sync {
+            state.inodes.values_mut().for_each(Inode::sync);
+            state.names.sync_all();
+        }
+        Ok(())
+    }
+
     fn start_writeback(&self, _: u64, _: u64) -> io::Result<()> {
         Ok(())
     }
@@ -257,6 +266,15 @@ impl Disk for SimDisk {
 
     fn copies_on_write(&self, _: &Path) -> bool {
         self.state().is_ok_and(|state| state.faults.copies_on_write)
+    }
+
+    fn can_sync_file_system(&self, _: &Path) -> bool {
+        self.state().is_ok_and(|state| state.spins)
+    }
+
+    fn hardware(&self, path: &Path) -> DiskHardware {
+        let spins = self.can_sync_file_system(path).then_some(true);
+        DiskHardware { spins, ..DiskHardware::default() }
     }
 
     fn space(&self, _: &Path) -> io::Result<DiskSpace> {
