@@ -15,6 +15,9 @@ pub const TLS_ONLY: u32 = 15;
 /// The feature level of the first release whose metadata nodes prove their public key to the holder of an access key.
 pub const KEY_PROOFS: u32 = 15;
 
+/// The feature level from which a volume on a hard disk has a journal, which the previous release would not replay.
+pub const CHUNK_JOURNAL: u32 = 15;
+
 /// The feature level from which credentials files have fields in place of comments.
 pub const CREDENTIAL_FIELDS: u32 = 15;
 

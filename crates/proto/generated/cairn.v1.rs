@@ -4965,6 +4965,9 @@ pub struct HeartbeatResponse {
     /// Whether the node refuses callers without TLS, and the former key of the daemons.
     #[prost(bool, tag = "12")]
     pub requires_tls: bool,
+    /// The feature level of the directory.
+    #[prost(uint32, tag = "13")]
+    pub level: u32,
 }
 /// Nested message and enum types in `HeartbeatResponse`.
 pub mod heartbeat_response {

@@ -226,6 +226,7 @@ impl Services {
             rolled_back: rollback.is_rolled_back,
             minority: !self.node.is_in_majority(),
             requires_tls: !self.node.config.older_callers.are_admitted(),
+            level: self.node.directory().feature_level(),
         })
     }
 
