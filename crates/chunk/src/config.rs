@@ -79,6 +79,8 @@ pub struct ChunkDependencies {
     pub now: Arc<dyn Fn() -> u64 + Send + Sync>,
     /// The storage of the volumes' chunk indexes.
     pub indexes: Arc<dyn IndexOpener>,
+    /// The length of a new journal, a multiple of 8 KiB.
+    pub journal_bytes: u64,
 }
 
 impl ChunkDependencies {
@@ -93,6 +95,7 @@ impl ChunkDependencies {
             random: Arc::new(rand::random::<[u8; 16]>),
             now: Arc::new(now),
             indexes: Arc::new(SledIndexes),
+            journal_bytes: 32 << 20,
         }
     }
 }

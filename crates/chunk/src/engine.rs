@@ -33,6 +33,15 @@ pub trait StorageEngine: Send + Sync + 'static {
         bytes: Option<u64>,
     ) -> Result<Box<dyn ChunkWriter>, VolumeError>;
 
+    /// Like [`Self::put`], but leaves its checks to the first write, so that a small chunk is one job for the disk.
+    /// `None` unless the volume has just accepted another chunk: a late rejection cannot be made up by a spare.
+    fn put_unchecked(&self, _name: &ChunkName) -> Option<Box<dyn ChunkWriter>> {
+        None
+    }
+
+    /// Says that the cluster has the feature level at which a volume may have a journal.
+    fn allow_journal(&self) {}
+
     /// Opens a chunk. The handle stays readable if the chunk is deleted meanwhile.
     async fn get(&self, name: &ChunkName) -> Result<Arc<dyn ChunkReader>, VolumeError>;
 
@@ -170,6 +179,9 @@ pub trait ChunkWriter: Send {
     }
 }
 
+/// A read that begins when it is polled.
+pub type PendingRead = futures::future::BoxFuture<'static, Result<Bytes, VolumeError>>;
+
 /// A chunk being read.
 #[async_trait]
 pub trait ChunkReader: Send + Sync {
@@ -187,12 +199,13 @@ pub trait ChunkReader: Send + Sync {
         None
     }
 
-    /// Maximum bytes per read, for the hinted range.
-    fn max_read_bytes(&self) -> usize {
-        READ_BYTES
+    /// Starts a longer read than [`Self::read`] allows, at the start of `range`, if that pays and the process can spare
+    /// the memory. Returns its length too.
+    fn read_long(&self, _range: Range<u64>) -> Option<(usize, PendingRead)> {
+        None
     }
 
-    /// Reads exactly `bytes`, at most [`Self::max_read_bytes`], from `offset`.
+    /// Reads exactly `bytes`, at most [`READ_BYTES`], from `offset`.
     async fn read(&self, offset: u64, bytes: usize) -> Result<Bytes, VolumeError>;
 }
 

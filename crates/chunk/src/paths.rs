@@ -76,6 +76,11 @@ impl VolumePaths {
         self.root.join("tmp")
     }
 
+    /// The journal of a hard disk.
+    pub fn journal(&self) -> PathBuf {
+        self.root.join("journal")
+    }
+
     /// The chunk index.
     pub fn index(&self) -> PathBuf {
         self.root.join("index")
@@ -87,11 +92,12 @@ impl VolumePaths {
     }
 
     /// Everything that a volume stores, except its identity and its lock.
-    pub fn contents(&self) -> [PathBuf; 8] {
+    pub fn contents(&self) -> [PathBuf; 9] {
         [
             self.root.join(SHARE_FILE),
             self.root.join(SHARE_FILE).with_extension("tmp"),
             self.metadata_copy(),
+            self.journal(),
             self.chunks(),
             self.trash(),
             self.temporaries(),

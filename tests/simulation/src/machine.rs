@@ -232,9 +232,11 @@ impl Machine {
 
     fn new(name: &str, rng: &Rng, observer: &Observer, role: Role) -> Self {
         let rng = rng.fork(name);
+        let device = DiskDevice::watched(rng.fork("disk").into(), observer.disk_watcher(name));
+        device.set_spins(rng.fork("spins").one_in(3));
         Self(Arc::new(Inner {
             name: name.to_owned(),
-            device: DiskDevice::watched(rng.fork("disk").into(), observer.disk_watcher(name)),
+            device,
             clock: Clock::new(observer.clone()),
             role,
             rng: Mutex::new(rng),

@@ -26,7 +26,7 @@ use crate::{
     version_records::RecordWatcher,
     versions::ledger::Ledger,
 };
-use chunk::files::VolumePaths;
+use chunk::files::{VolumePaths, journaled_chunks};
 use disk::testing::DiskDevice;
 use kvstore::Read;
 use model::{ChunkName, PartitionId, VolumeId};
@@ -370,7 +370,7 @@ impl Observer {
                     return true;
                 }
                 let path = VolumePaths::new(&location.root, VolumePaths::DIGITS).chunk(&chunk);
-                location.device.is_durable(&path)
+                location.device.is_durable(&path) || location.journaled(&chunk).is_some()
             });
             if let Some(message) = DurableCommit::check(partition, volume, &chunk, durable) {
                 state.violate(Invariant::DurableCommit, message);
@@ -458,6 +458,14 @@ impl State {
 }
 
 impl VolumeLocation {
+    /// The bytes of a chunk whose record is durable in the volume's journal.
+    fn journaled(&self, chunk: &ChunkName) -> Option<Vec<u8>> {
+        let path = VolumePaths::new(&self.root, VolumePaths::DIGITS).journal();
+        let journal = self.device.synced_bytes(&path)?;
+        let (_, bytes) = journaled_chunks(&journal).into_iter().find(|(name, _)| name == chunk)?;
+        Some(bytes.to_vec())
+    }
+
     /// The volume's id, once it has one.
     fn id(&mut self) -> Option<VolumeId> {
         if self.id.is_none() {

@@ -19,6 +19,7 @@
 //! `x-cairn-account`; beyond that share the response is 503.
 
 mod authorization;
+mod batches;
 mod get;
 mod memory;
 mod put;
@@ -135,7 +136,7 @@ impl ChunkHandler {
         let result = match parts.method.as_str() {
             "PUT" => {
                 let _upload = volume.admit_upload(AccountTag::of_request(&parts.headers))?;
-                put::put(&volume, name, parts, &self.memory, body).await
+                put::put(&volume, name, parts, body).await
             }
             "GET" => get::get(&volume, name, parts).await.map(|result| {
                 result.map(|body| match permit {

@@ -7,14 +7,16 @@
 //! tmp/               chunks being written; emptied at every start
 //! chunks/00 … ff/    chunks, by two digits of their blob's random bytes
 //! trash/             unreferenced chunks, until reconciliation deletes or restores them
+//! journal            on a hard disk, the newest small chunks
 //! index/             the chunk index, which can be rebuilt
 //! ```
-//! A chunk exists only after it was written under `tmp/`, synced, renamed, and its directory synced. The directories
-//! are created and synced when the volume is formatted.
+//! A chunk exists only after it was written under `tmp/`, synced, renamed, and its directory synced. A record in
+//! the journal can take the place of both syncs. The directories are created and synced when the volume is formatted.
 
 mod changes;
 mod file_cache;
 mod inventory;
+mod journal;
 mod measure;
 mod reader;
 mod recent_reads;
@@ -25,6 +27,8 @@ mod writer;
 
 pub use crate::paths::VolumePaths;
 pub use file_cache::CachedFileCount;
+pub use journal::journaled_chunks;
+pub(crate) use journal::may_have_records;
 
 use crate::{
     ChunkDependencies, VolumeError,
@@ -37,9 +41,11 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use disk::{Disk, DiskSpace, offload};
 use file_cache::FileCache;
+use futures::{FutureExt, future::join};
 use inventory::ManagedIndex;
+use journal::Journal;
 use model::ChunkName;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use reader::FileReader;
 use recent_reads::RecentReads;
 use std::{
@@ -51,13 +57,15 @@ use std::{
     },
 };
 use temporary::TemporaryChunk;
+use tokio::time::Instant;
 use trash::TrashIndex;
 use writer::FileWriter;
 
 /// One volume's chunks as files.
 pub struct FileEngine {
     shared: Arc<FileStore>,
-    index_task: tokio::task::JoinHandle<()>,
+    /// Maintains the index and the journal.
+    task: tokio::task::JoinHandle<()>,
 }
 
 /// The state shared by all operations on a volume. Its methods block.
@@ -67,6 +75,9 @@ struct FileStore {
     health: Arc<HealthMonitor>,
     index: ManagedIndex,
     trash: TrashIndex,
+    journal: Journal,
+    /// Until when the volume is expected to accept a chunk.
+    accepts_until: Mutex<Option<Instant>>,
     file_cache: FileCache,
     /// A hard disk is read only by blocking threads. A miss of the page cache may start read-ahead in the calling
     /// thread, which can then wait for a seek or a full queue.
@@ -85,7 +96,7 @@ struct FileStore {
 }
 
 impl FileEngine {
-    /// Opens a formatted volume: removes unfinished writes and nothing else, then opens the index or starts
+    /// Opens a formatted volume: removes unfinished writes and nothing else, replays the journal, then opens the index or starts
     /// rebuilding it in the background. Blocks; must be called within a tokio runtime.
     pub fn open(
         dependencies: &ChunkDependencies,
@@ -101,9 +112,12 @@ impl FileEngine {
         }
         let stray = temporaries::clear(&*disk, &tmp)?;
         let trash = TrashIndex::open(&*disk, &paths.trash())?;
-        let (index, complete) = ManagedIndex::open(dependencies, &paths.index());
         let spins = disk.hardware(paths.root()).spins;
         let is_hard_disk = spins == Some(true);
+        let journal =
+            Journal::new(dependencies, is_hard_disk && disk.can_sync_file_system(paths.root()));
+        journal.replay(&paths)?;
+        let (index, complete) = ManagedIndex::open(dependencies, &paths.index());
         let shared = Arc::new(FileStore {
             is_hard_disk,
             is_flash: spins == Some(false),
@@ -114,6 +128,8 @@ impl FileEngine {
             health,
             index,
             trash,
+            journal,
+            accepts_until: Mutex::default(),
             file_cache: FileCache::new(cached),
             next_temporary: AtomicU64::new(0),
             has_warned_of_strays: AtomicBool::new(false),
@@ -122,8 +138,9 @@ impl FileEngine {
         if let Some(name) = stray {
             shared.warn_of_stray(&tmp.join(name));
         }
-        let index_task = tokio::spawn(inventory::maintain(shared.clone(), complete));
-        Ok(Self { shared, index_task })
+        let index = inventory::maintain(shared.clone(), complete);
+        let task = tokio::spawn(join(index, journal::maintain(shared.clone())).map(drop));
+        Ok(Self { shared, task })
     }
 
     async fn run<T: Send + 'static>(
@@ -138,7 +155,7 @@ impl FileEngine {
 
 impl Drop for FileEngine {
     fn drop(&mut self) {
-        self.index_task.abort();
+        self.task.abort();
     }
 }
 
@@ -150,12 +167,17 @@ impl StorageEngine for FileEngine {
         bytes: Option<u64>,
     ) -> Result<Box<dyn ChunkWriter>, VolumeError> {
         let name = *name;
-        let temporary = self.run(move |shared| {
-            shared.check_new(&name)?;
-            shared.check_space(&name, bytes.unwrap_or(0))?;
-            TemporaryChunk::create(shared)
-        });
-        Ok(Box::new(FileWriter::new(name, temporary.await?)))
+        let temporary = self.run(move |shared| shared.begin_chunk(&name, bytes.unwrap_or(0)));
+        Ok(Box::new(FileWriter::new(self.shared.clone(), name, Some(temporary.await?))))
+    }
+
+    fn put_unchecked(&self, name: &ChunkName) -> Option<Box<dyn ChunkWriter>> {
+        self.shared.accepts_until.lock().filter(|until| Instant::now() < *until)?;
+        Some(Box::new(FileWriter::new(self.shared.clone(), *name, None)))
+    }
+
+    fn allow_journal(&self) {
+        self.shared.journal.allow();
     }
 
     async fn get(&self, name: &ChunkName) -> Result<Arc<dyn ChunkReader>, VolumeError> {
@@ -286,7 +308,7 @@ impl StorageEngine for FileEngine {
     }
 
     async fn close(&self) {
-        self.index_task.abort();
+        self.task.abort();
         let shared = self.shared.clone();
         offload(&*self.shared.disk, move || {
             shared.file_cache.clear();
@@ -296,6 +318,7 @@ impl StorageEngine for FileEngine {
                 // Never write to a failed volume: another disk may be at its path by now.
                 let is_healthy = shared.health.failed().is_none();
                 let _failed = shared.health.catch_panic(|| {
+                    let is_healthy = is_healthy && shared.empty_journal().is_ok();
                     shared.index.close(is_healthy);
                     Ok(())
                 });

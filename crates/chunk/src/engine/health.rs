@@ -18,10 +18,6 @@ use tokio::sync::Notify;
 /// this, because they fill one batch while they write another.
 const BUFFERS_BYTES: usize = 16 << 20;
 
-/// Replaces `BUFFERS_BYTES` for uploads from this process, given enough transfer memory. A single server receives all
-/// chunks of an upload, and this allows full batches for eight uploads of six chunks.
-const MAX_IN_PROCESS_BYTES: usize = 48 << 20;
-
 /// The least and the most that one request prefetches. A hard disk reads 1 MiB in the time of a seek, and with 4 MiB
 /// spends three quarters of its time reading.
 const PREFETCH_BYTES: (usize, usize) = (1 << 20, 4 << 20);
@@ -296,13 +292,6 @@ impl HealthMonitor {
     /// The bytes that one request writes at a time.
     pub(crate) fn batch_bytes(&self) -> usize {
         self.share_of(BUFFERS_BYTES).clamp(MIN_BUFFER_BYTES, WRITE_BYTES)
-    }
-
-    /// Like [`Self::batch_bytes`], for a sender in this process, which has `transfer_memory` bytes for transfers.
-    pub(crate) fn in_process_batch_bytes(&self, transfer_memory: u64) -> usize {
-        // Two batches per request then fit into the cache of unused buffers, which is an eighth of that memory.
-        let total = (transfer_memory / 16).clamp(BUFFERS_BYTES as u64, MAX_IN_PROCESS_BYTES as u64);
-        self.share_of(total as usize).clamp(MIN_BUFFER_BYTES, WRITE_BYTES)
     }
 
     /// One request's share of `total_bytes`.

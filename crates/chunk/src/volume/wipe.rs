@@ -1,6 +1,9 @@
 //! Erases a volume, so that its disk can become a new one.
 
-use crate::{SHARE_FILE, VolumeOpenError, identity::VolumeIdentity, paths::VolumePaths};
+use crate::{
+    SHARE_FILE, VolumeOpenError, engine::files::may_have_records, identity::VolumeIdentity,
+    paths::VolumePaths,
+};
 use disk::{Disk, OsDisk, replace_file};
 use std::{fs, io, path::Path};
 
@@ -35,6 +38,7 @@ impl OfflineVolume {
         [paths.temporaries(), paths.trash(), paths.chunks()]
             .iter()
             .all(|dir| has_files(dir).is_ok_and(|has_files| !has_files))
+            && may_have_records(&OsDisk, &paths).is_ok_and(|has_records| !has_records)
     }
 
     /// Wipes the volume, and removes its directory unless that has other files.

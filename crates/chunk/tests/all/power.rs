@@ -5,7 +5,7 @@ use crate::support::{self, CLUSTER, chunk, name, put_with_origin, request};
 use bytes::Bytes;
 use chunk::{
     ChunkDependencies, ChunkServer, Config, VolumeConfig,
-    files::VolumePaths,
+    files::{VolumePaths, journaled_chunks},
     http::ChunkHandler,
     identity::{VOLUME_FORMAT, VolumeIdentity},
     index::MemoryIndexes,
@@ -16,9 +16,10 @@ use disk::{
 };
 use http_body_util::Full;
 use model::{ChunkName, VolumeId};
-use std::{collections::BTreeMap, path::Path, sync::Arc};
+use std::{collections::BTreeMap, path::Path, sync::Arc, time::Duration};
 
 const ROOT: &str = "/v1";
+const JOURNAL_BYTES: u64 = 64 << 10;
 
 fn empty_disk() -> DiskDevice {
     let device = DiskDevice::new(Rng(0));
@@ -67,7 +68,11 @@ async fn open_or_format(
     let indexes = Arc::new(MemoryIndexes);
     ChunkServer::open_with(
         config,
-        ChunkDependencies { indexes, ..ChunkDependencies::new(Arc::new(disk.boot())) },
+        ChunkDependencies {
+            indexes,
+            journal_bytes: JOURNAL_BYTES,
+            ..ChunkDependencies::new(Arc::new(disk.boot()))
+        },
     )
     .await
 }
@@ -131,7 +136,7 @@ async fn acknowledged_changes_survive_a_power_loss_at_any_moment() {
             let promised = run(&disk).await;
             let was_cut = disk.is_power_cut();
             disk.lose_power_keeping(survives);
-            check(&disk, &promised, cut_at, survives).await;
+            check(&disk, &promised, &format!("cut at {cut_at}, {survives:?}")).await;
             cuts += 1;
             if !was_cut {
                 assert!(promised.values().all(|k| *k != PromisedState::Unknown), "{promised:?}");
@@ -142,19 +147,108 @@ async fn acknowledged_changes_survive_a_power_loss_at_any_moment() {
     assert!(cuts > 100, "{cuts} cuts");
 }
 
-async fn check(
+/// Runs a random mix of changes to few names, with pauses in which the journal is created and emptied.
+async fn run_on_hard_disk(
     disk: &DiskDevice,
-    promised: &BTreeMap<ChunkName, PromisedState>,
-    cut_at: u64,
-    survives: SurvivingChanges,
+    rng: &mut Rng,
+    promised: &mut BTreeMap<ChunkName, PromisedState>,
 ) {
+    let Ok(server) = open(disk).await else { return };
+    server.volumes().all()[0].engine().unwrap().allow_journal();
+    let handler = server.http_handler(support::capabilities());
+    let origin = name(0).blob;
+    while !disk.is_power_cut() {
+        let (target, no_header) = (name(rng.below(12) as _), ("x-nothing", String::new()));
+        let status = match rng.below(12) {
+            0 => send(&handler, "DELETE", target, no_header, Bytes::new()).await,
+            1 => {
+                let to = ("destination", target.to_string());
+                send(&handler, "COPY", name(rng.below(12) as _), to, Bytes::new()).await
+            }
+            2 | 3 => {
+                let millis = if rng.one_in(4) { 3000 } else { 1 };
+                tokio::time::sleep(Duration::from_millis(millis)).await;
+                continue;
+            }
+            _ => {
+                let body = Full::new(chunk(&target, origin, 1 + rng.below(40_000) as usize));
+                let put = put_with_origin(&target, origin).body(body).unwrap();
+                handler.respond(put).await.status().as_u16()
+            }
+        };
+        match status {
+            201 => promised.insert(target, PromisedState::Present),
+            204 => promised.insert(target, PromisedState::Deleted),
+            404 | 409 => None,
+            _ => promised.insert(target, PromisedState::Unknown),
+        };
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_journal_loses_no_acknowledged_chunk_and_revives_no_deleted_one() {
+    let journal = VolumePaths::new(Path::new(ROOT), 1).journal();
+    let mut replays = 0;
+    for seed in 0..200 {
+        let (disk, mut rng, mut promised) = (formatted_disk(), Rng(seed), BTreeMap::new());
+        disk.set_spins(true);
+        for round in 0..8 {
+            // A low count cuts the replay of the previous round.
+            let limit = if rng.one_in(3) { 8 } else { 100 };
+            disk.faults_mut().changes_left = Some(rng.below(limit));
+            run_on_hard_disk(&disk, &mut rng, &mut promised).await;
+            match rng.below(4) {
+                0 => disk.kill(),
+                1 => disk.lose_power_keeping(SurvivingChanges { names: true, data: false }),
+                _ => disk.lose_power(),
+            }
+            let synced = disk.synced_bytes(&journal).unwrap_or_default();
+            replays += u32::from(!journaled_chunks(&synced).is_empty());
+            if rng.one_in(2) {
+                check(&disk, &promised, &format!("seed {seed}, round {round}")).await;
+                disk.kill();
+            }
+        }
+    }
+    assert!(replays > 300, "{replays} crashes left records");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_small_chunk_takes_one_sync_and_leaves_the_journal_after_a_pause() {
+    let disk = formatted_disk();
+    disk.set_spins(true);
+    let server = open(&disk).await.unwrap();
+    let handler = server.http_handler(support::capabilities());
+    let paths = VolumePaths::new(Path::new(ROOT), 1);
+    let put = async |n| {
+        let body = Full::new(chunk(&name(n), name(0).blob, 5000));
+        let put = put_with_origin(&name(n), name(0).blob).body(body).unwrap();
+        assert_eq!(handler.respond(put).await.status(), 201);
+    };
+    let pause = || tokio::time::sleep(Duration::from_secs(3));
+    put(0).await;
+    pause().await;
+    assert_eq!(disk.synced_bytes(&paths.journal()), None, "the previous release may return");
+    server.volumes().all()[0].engine().unwrap().allow_journal();
+    put(1).await;
+    pause().await;
+    let syncs = disk.file_syncs();
+    put(2).await;
+    assert_eq!(disk.file_syncs(), syncs + 1);
+    assert!(!disk.is_durable(&paths.chunk(&name(2))));
+    pause().await;
+    assert!(disk.is_durable(&paths.chunk(&name(2))));
+    assert_eq!(disk.synced_bytes(&paths.journal()), Some(vec![0; JOURNAL_BYTES as usize]));
+}
+
+async fn check(disk: &DiskDevice, promised: &BTreeMap<ChunkName, PromisedState>, case: &str) {
     let server = open(disk).await.unwrap();
     let handler = server.http_handler(support::capabilities());
     for (name, promised) in promised {
         let response = handler.respond(request("GET", name).body(Full::new(Bytes::new())).unwrap());
         let response = support::BufferedResponse::from(response.await).await;
         let exists = response.status.as_u16() == 200;
-        let context = format!("{name} is {promised:?}, cut at {cut_at}, {survives:?}");
+        let context = format!("{name} is {promised:?}, {case}");
         assert!(*promised != PromisedState::Present || exists, "{context}");
         assert!(*promised != PromisedState::Deleted || !exists, "{context}");
         if exists {
@@ -164,7 +258,7 @@ async fn check(
         }
     }
     let paths = VolumePaths::new(Path::new(ROOT), 1);
-    assert!(disk.inspect().read_dir(&paths.temporaries()).unwrap().is_empty(), "cut at {cut_at}");
+    assert!(disk.inspect().read_dir(&paths.temporaries()).unwrap().is_empty(), "{case}");
 }
 
 /// Starts a server, cuts the power, and expects the same volume with all its directories.

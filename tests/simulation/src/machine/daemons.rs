@@ -128,6 +128,7 @@ impl Machine {
             }),
             now: Arc::new(move || clock.micros() / 1000),
             indexes: Arc::new(MemoryIndexes),
+            journal_bytes: 512 << 10,
         }
     }
 

@@ -159,7 +159,11 @@ fn on_disk(volumes: &mut [VolumeLocation], extent: &Extent, (id, name): Chunk) -
         volumes.iter_mut().find_map(|volume| (volume.id() == Some(id)).then_some(volume));
     let bytes = location.and_then(|location| {
         let file = VolumePaths::new(&location.root, VolumePaths::DIGITS).chunk(&name);
-        disk::read_file(&location.device.inspect(), &file, MAX_CHUNK_BYTES).ok()
+        let read = || disk::read_file(&location.device.inspect(), &file, MAX_CHUNK_BYTES).ok();
+        match location.device.is_durable(&file) {
+            true => read(),
+            false => location.journaled(&name).or_else(read),
+        }
     });
     match bytes.map(|bytes| redundancy::verify(&name, extent, bytes)) {
         None => OnDisk::Missing,

@@ -101,7 +101,10 @@ pub(super) fn read_if_durable(
     let location =
         volumes.iter_mut().find_map(|volume| (volume.id() == Some(id)).then_some(volume))?;
     let path = VolumePaths::new(&location.root, VolumePaths::DIGITS).chunk(chunk);
-    read(&location.device, &path).filter(|_| location.device.is_durable(&path))
+    if !location.device.is_durable(&path) {
+        return location.journaled(chunk).map(Bytes::from);
+    }
+    read(&location.device, &path)
 }
 
 fn read(device: &DiskDevice, path: &Path) -> Option<Bytes> {

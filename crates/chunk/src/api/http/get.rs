@@ -7,13 +7,13 @@ use super::{
 use crate::{
     VolumeError,
     engine::{
-        ChunkReader,
+        ChunkReader, READ_BYTES,
         health::{HealthMonitor, RequestGuard},
     },
     volume::Volume,
 };
 use bytes::Bytes;
-use futures::{Stream, StreamExt, future::ready, stream};
+use futures::{FutureExt, Stream, StreamExt, future::ready, stream};
 use http::{HeaderValue, Response, StatusCode, header, request::Parts};
 use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
@@ -48,7 +48,7 @@ pub(super) async fn get(
         None => 0..total,
     };
     reader.hint_range(range.clone());
-    let piece_bytes = volume.health().buffer_bytes().min(reader.max_read_bytes());
+    let piece_bytes = volume.health().buffer_bytes().min(READ_BYTES);
     // A receiver in this process verifies each block while it is in the CPU cache. A socket needs larger writes.
     let is_in_process = request.extensions.get::<InProcessMarker>().is_some();
     let cached_piece_bytes = if is_in_process { FULL_BLOCK_BYTES } else { piece_bytes };
@@ -125,11 +125,18 @@ fn read_ahead(
     range: Range<u64>,
     piece_bytes: usize,
 ) -> impl Stream<Item = Result<Bytes, VolumeError>> + Send {
-    let pieces = range.clone().step_by(piece_bytes).map(move |start| {
-        let bytes = (range.end - start).min(piece_bytes as u64) as usize;
-        let reader = reader.clone();
-        let health = health.clone();
-        async move { health.unless_reads_hang(reader.read(start, bytes)).await }
+    let mut rest = range;
+    let pieces = std::iter::from_fn(move || {
+        if rest.is_empty() {
+            return None;
+        }
+        let (start, reader, health) = (rest.start, reader.clone(), health.clone());
+        let (bytes, read) = reader.read_long(rest.clone()).unwrap_or_else(|| {
+            let bytes = (rest.end - start).min(piece_bytes as u64) as usize;
+            (bytes, async move { reader.read(start, bytes).await }.boxed())
+        });
+        rest.start += bytes as u64;
+        Some(async move { health.unless_reads_hang(read).await })
     });
     stream::iter(pieces).buffered(READS_AHEAD).then(|read| async move {
         if read.is_err() {

@@ -9,7 +9,12 @@ use crate::{
 use disk::{DiskSpace, InodeCounts, OpenMode, is_full};
 use model::ChunkName;
 use parking_lot::RwLockReadGuard;
-use std::{collections::BTreeMap, io, path::PathBuf, sync::Arc};
+use std::{collections::BTreeMap, io, path::PathBuf, sync::Arc, time::Duration};
+use tokio::time::Instant;
+
+/// A volume that has accepted a chunk with this much space to spare is expected to accept more for a while.
+const AMPLE_BYTES: u64 = 4 << 30;
+const ACCEPTANCE_TIME: Duration = Duration::from_secs(1);
 
 impl FileStore {
     /// Admits a change, until the guard is dropped.
@@ -34,9 +39,25 @@ impl FileStore {
         Ok(space)
     }
 
+    /// Checks that the volume accepts a chunk of `bytes`, and creates its temporary file.
+    pub(super) fn begin_chunk(
+        self: &Arc<Self>,
+        name: &ChunkName,
+        bytes: u64,
+    ) -> Result<TemporaryChunk, VolumeError> {
+        let create = || {
+            self.check_new(name)?;
+            Ok((self.check_space(name, bytes)?, TemporaryChunk::create(self)?))
+        };
+        let created = create();
+        let is_ample = created.as_ref().is_ok_and(|(spare, _)| *spare >= AMPLE_BYTES);
+        *self.accepts_until.lock() = is_ample.then(|| Instant::now() + ACCEPTANCE_TIME);
+        created.map(|(_, temporary)| temporary)
+    }
+
     /// Rejects a write that would use the reserve. Concurrent writes may still use a little of it, which is its
-    /// purpose. A pack written by compaction, which frees space afterwards, may use half of the reserve.
-    pub(super) fn check_space(&self, name: &ChunkName, bytes: u64) -> Result<(), VolumeError> {
+    /// purpose. A pack written by compaction, which frees space afterwards, may use half of the reserve. Returns the bytes that are left beyond it.
+    fn check_space(&self, name: &ChunkName, bytes: u64) -> Result<u64, VolumeError> {
         let DiskSpace { total, free, read_only, inodes } = self.space()?;
         if read_only {
             return Err(VolumeError::ReadOnly { path: self.root() });
@@ -54,7 +75,7 @@ impl FileStore {
             let (path, reserve) = (self.root(), inode_reserve(total) / divisor);
             return Err(VolumeError::NoInodes { path, free, reserve });
         }
-        Ok(())
+        Ok(free - reserve)
     }
 
     /// Rejects an existing name before the data is transferred. The rename makes the final decision.
@@ -113,9 +134,13 @@ impl FileStore {
         }
         let change_guard = self.begin_change()?;
         let source = FileReader::open(self, *from)?;
+        self.make_file_durable(from)?;
+        let name_lock = self.lock_name(to)?;
         let link =
             || self.with_chunk_path(from, |path| self.disk.hard_link(path, &self.paths.chunk(to)));
-        match self.with_chunk_dir(to, link) {
+        let linked = self.with_chunk_dir(to, link);
+        drop(name_lock);
+        match linked {
             Ok(()) => {
                 self.sync_new_name(to)?;
                 Ok(source.bytes())
@@ -183,6 +208,7 @@ impl FileStore {
 
     fn unlink(&self, name: &ChunkName) -> Result<bool, VolumeError> {
         let _change_guard = self.begin_change()?;
+        let _name_lock = self.lock_name(name)?;
         match self.remove_file(name) {
             Ok(()) => {
                 self.index.remove(name);

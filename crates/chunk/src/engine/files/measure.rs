@@ -54,7 +54,9 @@ impl FileStore {
     fn allocated_beside_chunks(&self) -> io::Result<u64> {
         let paths = &self.paths;
         let mut bytes = self.allocated(paths.root())?;
-        for path in [paths.chunks(), paths.identity(), paths.state_file(), paths.lock()] {
+        for path in
+            [paths.chunks(), paths.identity(), paths.state_file(), paths.lock(), paths.journal()]
+        {
             bytes += self.allocated(&path)?;
         }
         for dir in [paths.temporaries(), paths.index(), paths.metadata_copy()] {

@@ -3,11 +3,12 @@
 use super::FileStore;
 use crate::{
     VolumeError,
-    engine::{ChunkReader, READ_BYTES},
+    engine::{ChunkReader, PendingRead, READ_BYTES},
 };
 use async_trait::async_trait;
 use bytes::Bytes;
 use disk::{DIRECT_ALIGNMENT, File, offload};
+use futures::FutureExt;
 use model::ChunkName;
 use parking_lot::Mutex;
 use std::{
@@ -18,13 +19,15 @@ use std::{
         atomic::{AtomicBool, Ordering::Relaxed},
     },
 };
-use transport::BUFFERS;
+use stripe::FULL_BLOCK_BYTES;
+use transport::{BUFFERS, Buffer};
 
-/// On flash, the first read of a range of this length bypasses the page cache.
+/// On flash, a range of this length bypasses the page cache, unless it is popular.
 const MIN_DIRECT_BYTES: u64 = 1 << 20;
 
-/// Maximum bytes per read of such a range. Nothing reads ahead of it, and each read switches to another thread and back.
-const DIRECT_READ_BYTES: usize = 2 * READ_BYTES;
+/// The buffers for such a range, by preference. Nothing reads ahead of it, and each read switches to another thread and
+/// back. The first is a huge page.
+const DIRECT_BUFFER_BYTES: [usize; 3] = [2 << 20, 1 << 20, 544 << 10];
 
 /// An open chunk.
 #[derive(Clone)]
@@ -111,15 +114,29 @@ impl FileReader {
     }
 
     pub(super) fn read_blocking(&self, offset: u64, bytes: usize) -> Result<Bytes, VolumeError> {
-        self.shared.health.check()?;
         let remaining = usize::try_from(self.bytes.saturating_sub(offset)).unwrap_or(usize::MAX);
-        let bytes = bytes.min(remaining).min(self.max_read_bytes());
-        let alignment = if self.is_direct.load(Relaxed) { DIRECT_ALIGNMENT } else { 1 };
+        let bytes = bytes.min(remaining).min(READ_BYTES);
+        self.read_into(BUFFERS.take(bytes + 2 * (self.alignment() - 1)), offset, bytes)
+    }
+
+    fn alignment(&self) -> usize {
+        if self.is_direct.load(Relaxed) { DIRECT_ALIGNMENT } else { 1 }
+    }
+
+    /// Reads exactly `bytes` into a buffer that also has room for their alignment at both ends; blocking.
+    fn read_into(
+        &self,
+        mut buffer: Buffer,
+        offset: u64,
+        bytes: usize,
+    ) -> Result<Bytes, VolumeError> {
+        self.shared.health.check()?;
+        let alignment = self.alignment();
         let skipped = offset as usize % alignment;
         let (start, expected) = (offset - skipped as u64, skipped + bytes);
-        let mut buffer = BUFFERS.take(expected.next_multiple_of(alignment));
+        let area = &mut buffer.as_mut()[..expected.next_multiple_of(alignment)];
         let failed = |e| self.shared.on_read_error(self.name, e);
-        let read = self.file.read_at(buffer.as_mut(), start).map_err(failed)?;
+        let read = self.file.read_at(area, start).map_err(failed)?;
         if read < expected {
             return Err(failed(io::Error::new(
                 io::ErrorKind::UnexpectedEof,
@@ -144,15 +161,26 @@ impl ChunkReader for FileReader {
         if !self.shared.is_flash {
             *self.upcoming.lock() = range;
         } else if range.end - range.start >= MIN_DIRECT_BYTES
-            && self.shared.recent_reads.insert(&self.name, range.start)
+            && !self.shared.recent_reads.is_popular(&self.name, range.start)
             && !self.is_direct.swap(true, Relaxed)
         {
             self.file.bypass_cache();
         }
     }
 
-    fn max_read_bytes(&self) -> usize {
-        if self.is_direct.load(Relaxed) { DIRECT_READ_BYTES } else { READ_BYTES }
+    fn read_long(&self, range: Range<u64>) -> Option<(usize, PendingRead)> {
+        let wanted = usize::try_from(range.end - range.start).ok()?;
+        if !self.is_direct.load(Relaxed) || wanted <= READ_BYTES {
+            return None;
+        }
+        let mut buffer =
+            DIRECT_BUFFER_BYTES.into_iter().find_map(|it| BUFFERS.take_optional(it))?;
+        // Readers verify whole blocks faster than parts of them.
+        let blocks = (buffer.as_mut().len() - 2 * DIRECT_ALIGNMENT) / FULL_BLOCK_BYTES;
+        let bytes = wanted.min(blocks * FULL_BLOCK_BYTES);
+        let (reader, disk) = (self.clone(), self.shared.disk.clone());
+        let read = move || reader.read_into(buffer, range.start, bytes);
+        Some((bytes, async move { offload(&*disk, read).await }.boxed()))
     }
 
     async fn uncache(&self) {
@@ -170,7 +198,7 @@ impl ChunkReader for FileReader {
 
     async fn read(&self, offset: u64, bytes: usize) -> Result<Bytes, VolumeError> {
         let reader = self.clone();
-        let bytes = bytes.min(self.max_read_bytes());
+        let bytes = bytes.min(READ_BYTES);
         offload(&*self.shared.disk, move || {
             reader.shared.health.check()?;
             reader.prefetch_for(offset..offset.saturating_add(bytes as u64));

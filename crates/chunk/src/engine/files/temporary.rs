@@ -43,8 +43,8 @@ impl TemporaryChunk {
         })
     }
 
-    pub(super) fn shared(&self) -> &Arc<FileStore> {
-        &self.shared
+    pub(super) fn is_empty(&self) -> bool {
+        self.bytes == 0
     }
 
     pub(super) fn append(&mut self, slices: &[Bytes]) -> Result<(), VolumeError> {
@@ -82,16 +82,23 @@ impl TemporaryChunk {
         self.sync()?;
         metrics::histogram!("cairn_chunk_sync_seconds", "what" => "chunk")
             .record(started.elapsed());
-        let file = shared.paths.chunk(name);
-        let renamed = shared.with_chunk_dir(name, || shared.disk.rename_new(&self.path, &file));
-        match renamed {
-            Ok(()) => self.remove_on_drop = false,
-            Err(e) if e.kind() == io::ErrorKind::AlreadyExists => {
-                return Err(VolumeError::Exists(*name));
-            }
-            Err(e) => return Err(shared.on_write_error("rename a chunk", e)),
-        }
+        let name_lock = shared.lock_name(name)?;
+        self.rename(name)?;
+        drop(name_lock);
         shared.sync_new_name(name)
+    }
+
+    /// Gives the file the chunk's name, which must be locked. Nothing is synced.
+    pub(super) fn rename(&mut self, name: &ChunkName) -> Result<(), VolumeError> {
+        let (shared, file) = (&self.shared, self.shared.paths.chunk(name));
+        match shared.with_chunk_dir(name, || shared.disk.rename_new(&self.path, &file)) {
+            Ok(()) => {
+                self.remove_on_drop = false;
+                Ok(())
+            }
+            Err(e) if e.kind() == io::ErrorKind::AlreadyExists => Err(VolumeError::Exists(*name)),
+            Err(e) => Err(shared.on_write_error("rename a chunk", e)),
+        }
     }
 }
 

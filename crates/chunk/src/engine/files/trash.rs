@@ -62,6 +62,7 @@ impl FileStore {
         self.disk.create_dir_all(&dir).map_err(|e| self.on_write_error("create the trash", e))?;
         let mut affected = 0;
         for name in names {
+            let _name_lock = self.lock_name(name)?;
             let outcome = match operation {
                 TrashOperation::Trash => self.move_to_trash(name),
                 TrashOperation::Restore | TrashOperation::Purge => {

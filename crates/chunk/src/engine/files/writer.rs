@@ -1,21 +1,34 @@
 //! Writing a chunk from asynchronous code.
 
-use super::temporary::TemporaryChunk;
+use super::{FileStore, temporary::TemporaryChunk};
 use crate::{VolumeError, engine::ChunkWriter};
 use async_trait::async_trait;
 use bytes::Bytes;
 use disk::{WorkKind, offload_as};
 use model::ChunkName;
+use std::sync::Arc;
 
 pub(super) struct FileWriter {
+    shared: Arc<FileStore>,
     name: ChunkName,
-    /// `None` during a write, and permanently after a failed one.
-    temporary: Option<TemporaryChunk>,
+    state: FileState,
+}
+
+enum FileState {
+    /// The first job creates the file.
+    Absent,
+    Created(TemporaryChunk),
+    /// A job is running, or has failed.
+    Taken,
 }
 
 impl FileWriter {
-    pub(super) fn new(name: ChunkName, temporary: TemporaryChunk) -> Self {
-        Self { name, temporary: Some(temporary) }
+    pub(super) fn new(
+        shared: Arc<FileStore>,
+        name: ChunkName,
+        temporary: Option<TemporaryChunk>,
+    ) -> Self {
+        Self { shared, name, state: temporary.map_or(FileState::Absent, FileState::Created) }
     }
 
     /// Runs blocking work on the temporary file. If this future is dropped, the file is dropped too, after work
@@ -23,14 +36,19 @@ impl FileWriter {
     async fn with_temporary<T: Send + 'static>(
         &mut self,
         kind: WorkKind,
-        work: impl FnOnce(TemporaryChunk) -> Result<T, VolumeError> + Send + 'static,
+        work: impl FnOnce(&FileStore, TemporaryChunk) -> Result<T, VolumeError> + Send + 'static,
     ) -> Result<T, VolumeError> {
-        let Some(temporary) = self.temporary.take() else {
-            // A caller that continues after an error gets `NotFound`.
-            return Err(VolumeError::NotFound(self.name));
+        let (shared, name) = (self.shared.clone(), self.name);
+        let state = std::mem::replace(&mut self.state, FileState::Taken);
+        let job = move || {
+            shared.health.catch_panic(|| match state {
+                FileState::Absent => work(&shared, shared.begin_chunk(&name, 0)?),
+                FileState::Created(temporary) => work(&shared, temporary),
+                // The caller has continued after an error.
+                FileState::Taken => Err(VolumeError::NotFound(name)),
+            })
         };
-        let (disk, health) = (temporary.shared().disk.clone(), temporary.shared().health.clone());
-        offload_as(kind, &*disk, move || health.catch_panic(|| work(temporary))).await
+        offload_as(kind, &*self.shared.disk, job).await
     }
 }
 
@@ -40,15 +58,18 @@ impl ChunkWriter for FileWriter {
         if slices.is_empty() {
             return Ok(());
         }
-        let work =
-            move |mut temporary: TemporaryChunk| temporary.append(&slices).map(|()| temporary);
-        self.temporary = Some(self.with_temporary(WorkKind::General, work).await?);
+        let written = self.with_temporary(WorkKind::General, move |_, mut temporary| {
+            temporary.append(&slices).map(|()| temporary)
+        });
+        self.state = FileState::Created(written.await?);
         Ok(())
     }
 
     async fn sync(&mut self) -> Result<(), VolumeError> {
-        let work = |mut temporary: TemporaryChunk| temporary.sync().map(|()| temporary);
-        self.temporary = Some(self.with_temporary(WorkKind::Commit, work).await?);
+        let synced = self.with_temporary(WorkKind::Commit, |_, mut temporary| {
+            temporary.sync().map(|()| temporary)
+        });
+        self.state = FileState::Created(synced.await?);
         Ok(())
     }
 
@@ -58,9 +79,13 @@ impl ChunkWriter for FileWriter {
 
     async fn finish(mut self: Box<Self>, slices: Vec<Bytes>) -> Result<(), VolumeError> {
         let name = self.name;
-        self.with_temporary(WorkKind::Commit, move |mut temporary| {
+        self.with_temporary(WorkKind::Commit, move |shared, mut temporary| {
+            let is_whole = temporary.is_empty();
             if !slices.is_empty() {
                 temporary.append(&slices)?;
+            }
+            if is_whole {
+                return shared.commit_whole(temporary, &name, slices);
             }
             // The buffers are free for other requests during the sync.
             drop(slices);

@@ -50,6 +50,9 @@ impl Disk for WatchedDisk {
     fn can_open_cached(&self, path: &Path) -> bool {
         self.read(ReadKind::Statistics, |disk| disk.can_open_cached(path))
     }
+    fn can_sync_file_system(&self, path: &Path) -> bool {
+        self.read(ReadKind::Statistics, |disk| disk.can_sync_file_system(path))
+    }
     /// Not counted, because a cached path shows nothing about the disk.
     fn open_cached(&self, path: &Path) -> Option<(Arc<dyn File>, u64)> {
         let (file, length) = self.disk.open_cached(path)?;
@@ -167,6 +170,10 @@ impl File for WatchedFile {
         self.calls.syncs.fetch_add(1, Relaxed);
         self.clear_unsynced();
         result
+    }
+    /// Not counted, because it also waits for the writes of other programs.
+    fn sync_file_system(&self) -> io::Result<()> {
+        self.file.sync_file_system()
     }
     fn start_writeback(&self, offset: u64, len: u64) -> io::Result<()> {
         self.calls.changes.run(|| self.file.start_writeback(offset, len))

@@ -88,17 +88,21 @@ impl DirectoryConnection {
         Self { older_callers, ..self }
     }
 
-    /// The volumes remember a refusal with their next save. A start that misses it refuses until a node responds.
-    fn follow_tls_requirement(&self, response: &v1::HeartbeatResponse) {
+    /// Follows the cluster's feature level, and its refusal of older callers. The volumes remember a refusal with their
+    /// next save. A start that misses it refuses until a node responds.
+    fn follow_upgrade(&self, response: &v1::HeartbeatResponse) {
         let ours = self.generation.current().cluster;
         let theirs = response.era.as_ref().map_or(&[][..], |era| &era.cluster[..]);
         if !ours.is_empty() && !theirs.is_empty() && ours[..] != *theirs {
             return;
         }
         self.older_callers.follow(response.requires_tls);
-        if response.requires_tls {
-            for volume in self.volumes.iter().flat_map(|volumes| volumes.all()) {
-                volume.state.lock().requires_tls = true;
+        for volume in self.volumes.iter().flat_map(|volumes| volumes.all()) {
+            volume.state.lock().requires_tls |= response.requires_tls;
+            if response.level >= model::level::CHUNK_JOURNAL
+                && let Ok(engine) = volume.engine()
+            {
+                engine.allow_journal();
             }
         }
     }
@@ -376,7 +380,7 @@ impl DirectoryApi for DirectoryConnection {
                 }
                 Ok(response) => {
                     deadline = deadline.min(Instant::now() + STRAGGLER_TIMEOUT);
-                    self.follow_tls_requirement(&response.1);
+                    self.follow_upgrade(&response.1);
                     time = response.1.time.max(time);
                     wake.extend(response.1.wake.iter().copied().map(VolumeId));
                     to_remember.extend(response.1.to_remember.iter().map(entry_from_message));
