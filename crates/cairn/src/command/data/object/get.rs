@@ -109,7 +109,7 @@ pub async fn run(context: &ObjectContext, args: GetArgs) -> anyhow::Result<()> {
             sink.flush_in_place().await;
         }
         let block = block?;
-        let written = sink.write(&block).await;
+        let written = sink.write(block.clone()).await;
         written.with_context(|| format!("cannot write {}", file.display()))?;
         bytes += block.len() as u64;
         progress.advance(block.len() as u64);

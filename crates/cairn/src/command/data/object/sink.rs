@@ -2,19 +2,19 @@
 
 use crate::{failure::usage, output};
 use anyhow::Context;
+use bytes::Bytes;
 use client::types::UnfinishedFile;
 use std::{
-    io,
+    fs::File,
+    io::{self, Write},
     os::{
         fd::AsFd,
         unix::fs::{FileTypeExt, MetadataExt},
     },
     path::{Path, PathBuf},
+    sync::Arc,
 };
-use tokio::{
-    fs::File,
-    io::{AsyncWriteExt, BufWriter},
-};
+use tokio::task::spawn_blocking;
 
 /// Each write switches to another thread and back.
 const BATCH_BYTES: usize = 1 << 20;
@@ -22,7 +22,7 @@ const BATCH_BYTES: usize = 1 << 20;
 /// A destination that is being written.
 pub enum DownloadSink {
     /// Standard output, a device, a pipe or an open descriptor, written directly.
-    InPlace { file: BufWriter<File>, is_stdout: bool },
+    InPlace { file: BatchWriter, is_stdout: bool },
     /// A temporary file, and the path that it will be renamed to.
     File(UnfinishedFile, PathBuf),
 }
@@ -35,21 +35,24 @@ impl DownloadSink {
             // The standard library's handle would search the data for line feeds.
             let stdout =
                 io::stdout().as_fd().try_clone_to_owned().context("cannot write the output")?;
-            return Ok(Self::in_place(std::fs::File::from(stdout).into(), true));
+            return Ok(Self::in_place(stdout.into(), true));
         }
         if path.is_dir() {
             return Err(usage!("{} is a directory; pass a file name", path.display()));
         }
         let context = || format!("cannot write {}", path.display());
         if let Some(file) = UnfinishedFile::open_in_place(path).await.with_context(context)? {
-            return Ok(Self::in_place(file, false));
+            return Ok(Self::in_place(file.into_std().await, false));
         }
         let file = UnfinishedFile::beside_with_mode(path, new_mode).await.with_context(context)?;
         Ok(Self::File(file, path.to_path_buf()))
     }
 
     fn in_place(file: File, is_stdout: bool) -> Self {
-        Self::InPlace { file: BufWriter::with_capacity(BATCH_BYTES, file), is_stdout }
+        Self::InPlace {
+            file: BatchWriter { file: Arc::new(file), batch: Vec::new(), bytes: 0 },
+            is_stdout,
+        }
     }
 
     /// Whether standard output carries the data, so that nothing else may be printed there.
@@ -58,10 +61,10 @@ impl DownloadSink {
     }
 
     /// Writes the next bytes.
-    pub async fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
+    pub async fn write(&mut self, bytes: Bytes) -> io::Result<()> {
         match self {
-            Self::InPlace { file, .. } => file.write_all(bytes).await,
-            Self::File(file, _) => file.write(bytes).await,
+            Self::InPlace { file, .. } => file.write(bytes).await,
+            Self::File(file, _) => file.write(&bytes).await,
         }
     }
 
@@ -80,6 +83,27 @@ impl DownloadSink {
                 file.finish().await.with_context(|| format!("cannot write {}", path.display()))
             }
         }
+    }
+}
+
+/// Writes a download's own buffers, without a copy.
+pub struct BatchWriter {
+    file: Arc<File>,
+    batch: Vec<Bytes>,
+    bytes: usize,
+}
+
+impl BatchWriter {
+    async fn write(&mut self, bytes: Bytes) -> io::Result<()> {
+        self.bytes += bytes.len();
+        self.batch.push(bytes);
+        if self.bytes < BATCH_BYTES { Ok(()) } else { self.flush().await }
+    }
+
+    async fn flush(&mut self) -> io::Result<()> {
+        let (mut file, batch) = (self.file.clone(), std::mem::take(&mut self.batch));
+        self.bytes = 0;
+        spawn_blocking(move || batch.iter().try_for_each(|bytes| file.write_all(bytes))).await?
     }
 }
 
@@ -112,14 +136,14 @@ mod tests {
         std::fs::write(&path, "before").unwrap();
 
         let mut sink = DownloadSink::open(&path, None).await.unwrap();
-        sink.write(b"half").await.unwrap();
+        sink.write("half".into()).await.unwrap();
         assert_eq!(names(dir.path()).len(), 2);
         drop(sink);
         assert_eq!(names(dir.path()), ["out"], "an unfinished file is removed");
         assert_eq!(std::fs::read(&path).unwrap(), b"before");
 
         let mut sink = DownloadSink::open(&path, None).await.unwrap();
-        sink.write(b"whole").await.unwrap();
+        sink.write("whole".into()).await.unwrap();
         sink.finish().await.unwrap();
         assert_eq!(names(dir.path()), ["out"]);
         assert_eq!(std::fs::read(&path).unwrap(), b"whole");
@@ -132,7 +156,7 @@ mod tests {
         std::fs::write(&target, "before").unwrap();
         std::os::unix::fs::symlink("target", &link).unwrap();
         let mut sink = DownloadSink::open(&link, None).await.unwrap();
-        sink.write(b"after").await.unwrap();
+        sink.write("after".into()).await.unwrap();
         sink.finish().await.unwrap();
         assert!(std::fs::symlink_metadata(&link).unwrap().is_symlink());
         assert_eq!(std::fs::read(&target).unwrap(), b"after");
