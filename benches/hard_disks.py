@@ -67,6 +67,8 @@ class Row(NamedTuple):
 
 ROWS = {
     "put-256k": Row("PUTs of 256 KiB a second", "put", 256 * KIB),
+    "put-256k-1": Row("the same with one client", "put", 256 * KIB, clients=1),
+    "put-1m": Row("PUTs of 1 MiB a second", "put", MIB),
     "get-1m": Row("cold GETs of 1 MiB a second", "get", MIB),
     "get-4m": Row("cold GETs of 4 MiB a second", "get", 4 * MIB),
     "get-32m": Row("cold GETs of 32 MiB a second", "get", 32 * MIB),
@@ -77,7 +79,8 @@ ROWS = {
 }
 
 # Rows that share one store, because planting files takes long.
-GROUPS = [("put-256k", "get-1m", "get-4m", "get-32m"), ("put-4k-1", "put-4k"), ("rebuild", "rebuild-clients")]
+GROUPS = [("put-256k-1", "put-256k", "put-1m", "get-1m", "get-4m", "get-32m"), ("put-4k-1", "put-4k"),
+          ("rebuild", "rebuild-clients")]
 
 
 def floor(row: Row) -> float:
@@ -89,8 +92,8 @@ def floor(row: Row) -> float:
     return {
         # One seek for each data chunk.
         "get": DISKS / (DATA_CHUNKS * (SEEK + transfer)),
-        # One file on each disk.
-        "put": 1 / (COMMIT / sharing + transfer),
+        # On each disk, one sync for the chunk, and then one for the copy of the metadata.
+        "put": 1 / (2 * (SEEK + FLUSH) / row.clients + transfer),
         # One write to a log on one disk.
         "small": 1 / ((SEEK + FLUSH) / sharing + DATA_CHUNKS * transfer),
         # The new disk commits one chunk after another.
