@@ -63,9 +63,10 @@ unsafe fn compress_blocks<const N: usize, const SHA256: bool>(
                     let partial_sum = s[$a].wrapping_add(word).wrapping_add(K[$i]);
                     let sum = with!($f, partial_sum, s[$b], s[$c], s[$d]);
                     s[$a] = sum.rotate_left($bits).wrapping_add(s[$b]);
-                    if SHA256 && $i % 4 == 3 {
+                    let number: usize = $i;
+                    if SHA256 && number % 4 == 3 {
                         // SAFETY: the caller vouches for the instructions.
-                        unsafe { rounds[n].four($i / 4, input, &mut s[$a]) };
+                        unsafe { rounds[n].four(number / 4, input, &mut s[$a]) };
                     }
                 }
             };
