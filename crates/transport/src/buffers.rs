@@ -24,6 +24,15 @@ fn mapping_bytes(bytes: usize) -> usize {
 /// The buffers of this process.
 pub static BUFFERS: LazyLock<BufferPool> = LazyLock::new(BufferPool::default);
 
+/// What an optional buffer is for. A paused download keeps its buffers, so uploads have a limit of their own.
+#[derive(Debug, Clone, Copy)]
+pub enum BufferUse {
+    /// A batch of stripes.
+    Upload,
+    /// A long read from a disk.
+    Download,
+}
+
 /// A cache of unused buffers. Clones are the same cache.
 #[derive(Debug, Clone)]
 pub struct BufferPool(Arc<Mutex<MappingCache>>);
@@ -33,8 +42,8 @@ struct MappingCache {
     by_size: BTreeMap<usize, MappingStack>,
     bytes: usize,
     max_bytes: usize,
-    /// The bytes of the optional buffers that are in use.
-    optional_bytes: usize,
+    /// The bytes of the optional buffers that are in use, by [`BufferUse`].
+    optional_bytes: [usize; 2],
 }
 
 #[derive(Debug, Default)]
@@ -50,7 +59,7 @@ impl Default for BufferPool {
             by_size: BTreeMap::new(),
             bytes: 0,
             max_bytes: 32 << 20,
-            optional_bytes: 0,
+            optional_bytes: [0; 2],
         })))
     }
 }
@@ -61,20 +70,21 @@ impl BufferPool {
         let mapping = (bytes >= STEP_BYTES).then(|| self.mapping(bytes)).flatten();
         let memory =
             mapping.map_or_else(|| BufferMemory::Heap(vec![0; bytes]), BufferMemory::Mapped);
-        Buffer { memory, bytes, is_optional: false, pool: self.clone() }
+        Buffer { memory, bytes, optional_use: None, pool: self.clone() }
     }
 
-    /// Like [`Self::take`], for a caller that can do with less. Such buffers together stay within the cache's limit, and
+    /// Like [`Self::take`], for a caller that can do with less. The buffers of one use stay within the cache's limit, and
     /// each gets at most an eighth of what is left. So they shrink as their users multiply.
-    pub fn take_optional(&self, bytes: usize) -> Option<Buffer> {
+    pub fn take_optional(&self, purpose: BufferUse, bytes: usize) -> Option<Buffer> {
         let mut cache = self.0.lock();
-        if mapping_bytes(bytes) > cache.max_bytes.saturating_sub(cache.optional_bytes) / 8 {
+        let left = cache.max_bytes.saturating_sub(cache.optional_bytes[purpose as usize]);
+        if mapping_bytes(bytes) > left / 8 {
             return None;
         }
-        cache.optional_bytes += mapping_bytes(bytes);
+        cache.optional_bytes[purpose as usize] += mapping_bytes(bytes);
         drop(cache);
         let mut buffer = self.take(bytes);
-        buffer.is_optional = true;
+        buffer.optional_use = Some(purpose);
         Some(buffer)
     }
 
@@ -136,7 +146,7 @@ impl MappingCache {
 pub struct Buffer {
     memory: BufferMemory,
     bytes: usize,
-    is_optional: bool,
+    optional_use: Option<BufferUse>,
     pool: BufferPool,
 }
 
@@ -173,8 +183,8 @@ impl AsMut<[u8]> for Buffer {
 
 impl Drop for Buffer {
     fn drop(&mut self) {
-        if self.is_optional {
-            self.pool.0.lock().optional_bytes -= mapping_bytes(self.bytes);
+        if let Some(purpose) = self.optional_use {
+            self.pool.0.lock().optional_bytes[purpose as usize] -= mapping_bytes(self.bytes);
         }
         let memory = std::mem::replace(&mut self.memory, BufferMemory::Heap(Vec::new()));
         let BufferMemory::Mapped(mapping) = memory else { return };
@@ -212,11 +222,12 @@ mod tests {
     fn optional_buffers_get_an_eighth_of_what_is_left() {
         let buffers = BufferPool::default();
         buffers.set_limit(16 * STEP_BYTES);
-        let first = buffers.take_optional(2 * STEP_BYTES).unwrap();
-        assert!(buffers.take_optional(2 * STEP_BYTES).is_none());
-        assert!(buffers.take_optional(STEP_BYTES).is_some());
+        let first = buffers.take_optional(BufferUse::Upload, 2 * STEP_BYTES).unwrap();
+        assert!(buffers.take_optional(BufferUse::Upload, 2 * STEP_BYTES).is_none());
+        assert!(buffers.take_optional(BufferUse::Upload, STEP_BYTES).is_some());
+        assert!(buffers.take_optional(BufferUse::Download, 2 * STEP_BYTES).is_some());
         drop(first);
-        assert!(buffers.take_optional(2 * STEP_BYTES).is_some());
+        assert!(buffers.take_optional(BufferUse::Upload, 2 * STEP_BYTES).is_some());
     }
 
     #[test]

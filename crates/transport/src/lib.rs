@@ -54,7 +54,7 @@ pub use authenticator::{
     denied, denied_to_access_key, revoked,
 };
 pub use budget::{ACCOUNT_HEADER, AccountTag, Budget, Permit, Tenant, network};
-pub use buffers::{BUFFERS, Buffer, BufferPool};
+pub use buffers::{BUFFERS, Buffer, BufferPool, BufferUse};
 pub use cache::{Cache, CacheCharge, Interner, InternerMemory, sweep_caches};
 pub use capability::{
     ANY_VOLUME, CAPABILITY, Capability, CapabilityKey, DESTINATION_CAPABILITY, Verbs,

@@ -20,7 +20,7 @@ use std::{
     },
 };
 use stripe::FULL_BLOCK_BYTES;
-use transport::{BUFFERS, Buffer};
+use transport::{BUFFERS, Buffer, BufferUse};
 
 /// On flash, a range of this length bypasses the page cache, unless it is popular.
 const MIN_DIRECT_BYTES: u64 = 1 << 20;
@@ -173,8 +173,9 @@ impl ChunkReader for FileReader {
         if !self.is_direct.load(Relaxed) || wanted <= READ_BYTES {
             return None;
         }
-        let mut buffer =
-            DIRECT_BUFFER_BYTES.into_iter().find_map(|it| BUFFERS.take_optional(it))?;
+        let mut buffer = DIRECT_BUFFER_BYTES
+            .into_iter()
+            .find_map(|it| BUFFERS.take_optional(BufferUse::Download, it))?;
         // Readers verify whole blocks faster than parts of them.
         let blocks = (buffer.as_mut().len() - 2 * DIRECT_ALIGNMENT) / FULL_BLOCK_BYTES;
         let bytes = wanted.min(blocks * FULL_BLOCK_BYTES);
