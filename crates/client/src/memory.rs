@@ -6,7 +6,7 @@
 use model::BLOCK_BYTES;
 use std::sync::{Arc, LazyLock};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use transport::{BUFFERS, BufferPool};
+use transport::{BUFFERS, BufferPool, BufferUse};
 
 /// The default budget of a process, excluding each transfer's first buffer.
 const PROCESS_BYTES: u64 = 256 << 20;
@@ -71,7 +71,7 @@ impl TransferMemory {
         permit: MemoryPermit,
         bytes: usize,
     ) -> Result<BudgetedBuffer, MemoryPermit> {
-        match self.buffers.take_optional(bytes) {
+        match self.buffers.take_optional(BufferUse::Upload, bytes) {
             Some(memory) => Ok(BudgetedBuffer { memory, _permit: permit }),
             None => Err(permit),
         }
@@ -89,6 +89,11 @@ impl TransferWindow {
     pub(crate) fn new(count: u32) -> Self {
         let count = count.max(1);
         Self { slots: Arc::new(Semaphore::new(count as usize)), count }
+    }
+
+    /// Replaces the slot of a buffer that may never return.
+    pub(crate) fn replace_slot(&self) {
+        self.slots.add_permits(1);
     }
 }
 
@@ -133,6 +138,15 @@ mod tests {
         drop(a);
         assert!(memory.buffer(&window, 1).now_or_never().is_none(), "the window is full");
         drop(b);
+        assert!(memory.buffer(&window, 1).now_or_never().is_some());
+    }
+
+    #[tokio::test]
+    async fn a_lost_buffer_does_not_end_the_exemption() {
+        let (memory, window) = (TransferMemory::new(BLOCK_BYTES), TransferWindow::new(4));
+        let _lost = memory.buffer(&window, 1).await;
+        assert!(memory.buffer(&window, 1).now_or_never().is_none(), "the budget is exhausted");
+        window.replace_slot();
         assert!(memory.buffer(&window, 1).now_or_never().is_some());
     }
 

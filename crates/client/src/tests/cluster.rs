@@ -304,6 +304,7 @@ impl ChunkFixture {
             orphans: Arc::new(OrphanGuard::new(self.servers.clone())),
             blob: BLOB,
             quorum: policy.method.quorum(),
+            window: crate::memory::TransferWindow::new(crate::write::writer::BATCHES_IN_FLIGHT),
             relocation: self.relocates.then(|| Relocation {
                 readable_from: policy.method.data(),
                 volumes: Box::new(move || {

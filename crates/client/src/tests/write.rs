@@ -52,6 +52,31 @@ async fn every_size_is_written_and_read_back() {
     assert_eq!(cluster.counters.stripes_decoded(), 0, "the healthy path decodes nothing");
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn batches_end_with_their_metachunk_and_with_a_pause_of_the_source() {
+    let cluster = ChunkFixture::new(6).await;
+    for (method, blocks) in [("ec/algo=rs_vand,k=3,m=2", 7), ("plain/nb_copy=2", 11)] {
+        let policy = policy(method, blocks);
+        let stripe = BLOCK * policy.method.data();
+        let data = test_data(30 * stripe + 17);
+        let pieces = [0..8 * stripe + 5, 8 * stripe + 5..20 * stripe, 20 * stripe..data.len()];
+        let pieces = futures::stream::iter(pieces.map(|range| data.slice(range)));
+        let slow = pieces.then(|piece| async {
+            tokio::time::sleep(Duration::from_millis(250)).await;
+            Ok::<_, io::Error>(piece)
+        });
+        let written = cluster.write(&policy, Source::stream(slow)).await.unwrap();
+        assert_eq!(written.md5.unwrap()[..], Md5::digest(&data)[..]);
+        assert_eq!(written.metachunks.len(), data.len().div_ceil(stripe * blocks as usize));
+        let object = cluster.object(&policy, &written);
+        let (read, damages) = cluster.read(&object, 0..data.len() as u64).await;
+        assert!(read.unwrap() == data && damages.is_empty(), "{method}");
+        for (volume, name) in object.extents().iter().flat_map(|e| e.chunks()) {
+            std::fs::remove_file(cluster.chunk_path(volume, &name)).unwrap();
+        }
+    }
+}
+
 /// A modification of a file during its upload, and whether the upload succeeds.
 type FileModification = (fn(&File), bool);
 

@@ -2,6 +2,7 @@
 
 use crate::{
     Error,
+    memory::TransferWindow,
     rpc::{container_handle::ContainerHandle, context::ClientContext},
     write::{
         metachunk::{Relocation, WriteContext},
@@ -10,7 +11,8 @@ use crate::{
         restart::{Backoff, RewindableSource},
         source::Source,
         writer::{
-            DataWriter, MetachunkPlacer, SOURCE_STALL_TIMEOUT, WriteSpec, WrittenData, window_bytes,
+            BATCHES_IN_FLIGHT, DataWriter, MetachunkPlacer, SOURCE_STALL_TIMEOUT, WriteSpec,
+            WrittenData, window_bytes,
         },
     },
 };
@@ -116,6 +118,7 @@ impl BlobWrite<'_> {
             orphans: self.orphans.clone(),
             blob: prepared.blob,
             quorum,
+            window: TransferWindow::new(BATCHES_IN_FLIGHT),
             relocation,
             disturbed: Default::default(),
             failed: CancellationToken::new(),

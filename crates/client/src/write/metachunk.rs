@@ -6,6 +6,7 @@ use crate::{
     Error,
     counters::Counters,
     error::VolumeFailure,
+    memory::TransferWindow,
     rpc::{
         body_queue::BodyQueue,
         chunk_servers::{ChunkClient, VolumeRef},
@@ -56,6 +57,8 @@ pub(crate) struct WriteContext {
     pub(crate) orphans: Arc<OrphanGuard>,
     pub(crate) blob: BlobId,
     pub(crate) quorum: usize,
+    /// Limits the batches in memory.
+    pub(crate) window: TransferWindow,
     /// `None` if each metachunk must stay on the volumes where it began.
     pub(crate) relocation: Option<Relocation>,
     /// Notified when a metachunk loses a volume or is about to, if the upload can move.

@@ -5,7 +5,7 @@ mod rewrite;
 use crate::{
     Error,
     error::VolumeFailure,
-    memory::{TransferMemory, TransferWindow},
+    memory::TransferMemory,
     write::{
         encoder::{Batch, BatchLayout, MetachunkChecksums, StripeEncoder},
         metachunk::{MetachunkPlacement, MetachunkWriter, WriteContext},
@@ -34,7 +34,7 @@ use tokio::{
 use tokio_util::task::AbortOnDropHandle;
 
 /// The number of batches that an upload keeps in memory.
-const BATCHES_IN_FLIGHT: u32 = 4;
+pub(crate) const BATCHES_IN_FLIGHT: u32 = 4;
 
 /// The most stripes in a batch for the disks of this process, which write each position's blocks with one call.
 const MAX_LOCAL_STRIPES: u32 = 16;
@@ -131,7 +131,6 @@ pub(crate) struct DataWriter {
     context: Arc<WriteContext>,
     placer: Arc<dyn MetachunkPlacer>,
     memory: TransferMemory,
-    window: TransferWindow,
     encoder: StripeEncoder,
     /// How many stripes the source supplies in `BATCH_TIME`, by its last batch.
     source_stripes: u32,
@@ -181,7 +180,6 @@ impl DataWriter {
             context,
             placer,
             memory,
-            window: TransferWindow::new(BATCHES_IN_FLIGHT),
             encoder,
             source_stripes: u32::MAX,
             md5: None,
@@ -281,7 +279,7 @@ impl DataWriter {
     async fn new_batch(&self, active: Option<&OpenMetachunk>) -> Batch {
         let method = self.spec.policy.method;
         let least = BatchLayout::new(method, 1);
-        let mut permit = self.memory.reserve(&self.window, least.buffer_bytes()).await;
+        let mut permit = self.memory.reserve(&self.context.window, least.buffer_bytes()).await;
         let first_block = active.map_or(0, |active| active.checksums.blocks);
         let mut stripes =
             self.useful_stripes(active).min(self.spec.policy.chunk_blocks - first_block);

@@ -331,6 +331,10 @@ impl WritePlanDriver {
                     let volume = self.volume_of(position).and_then(|id| self.volumes.get(&id));
                     self.is_overloaded |=
                         volume.is_some_and(|v| self.context.servers.is_overloaded(v));
+                    // A hung disk of this process keeps the batch that it is writing.
+                    if volume.is_some_and(|v| self.context.servers.is_local(v)) {
+                        self.context.window.replace_slot();
+                    }
                     self.cancel(position, "the transfer stalled");
                 }
                 if self.is_streaming(position) {
