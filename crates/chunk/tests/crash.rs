@@ -62,7 +62,7 @@ async fn acknowledged_chunks_survive_a_kill_and_none_is_partial() {
                 let name: ChunkName = file.parse().unwrap();
                 let bytes = std::fs::read(paths.chunk(&name)).unwrap();
                 let mut verifier = ChunkVerifier::new(&name, name.blob);
-                verifier.push(bytes.into()).unwrap();
+                verifier.push(bytes).unwrap();
                 verifier.finish().unwrap();
                 on_disk.insert(name);
             }

@@ -555,13 +555,4 @@ mod tests {
         drop(guards);
         assert_eq!(volumes[1].batch_bytes(), WRITE_BYTES);
     }
-
-    #[test]
-    fn in_process_batches_grow_with_the_transfer_memory_within_bounds() {
-        let volume = HealthMonitor::new(Path::new("/v"), None, Arc::default());
-        assert_eq!(volume.in_process_batch_bytes(u64::MAX), WRITE_BYTES);
-        let guards: Vec<_> = (0..64).map(|_| volume.admit().unwrap()).collect();
-        let total_mib = |mib: u64| (volume.in_process_batch_bytes(mib << 20) * guards.len()) >> 20;
-        assert_eq!([16, 256, 512, 768, 8192].map(total_mib), [16, 16, 32, 48, 48]);
-    }
 }

@@ -18,6 +18,6 @@ fn the_worked_example_matches_the_code() {
     let (encoded, _) = chunk(Method::Erasure { data: 2, parity: 1 }, 1, b"cairn");
     assert_eq!(digits, hex::encode(&encoded), "FORMAT.md, or the code, is wrong");
     let mut verifier = ChunkVerifier::new(&name(1), ORIGIN);
-    verifier.push(hex::decode(digits).unwrap().into()).unwrap();
+    verifier.push(hex::decode(digits).unwrap()).unwrap();
     verifier.finish().unwrap();
 }

@@ -28,6 +28,8 @@ use tokio::{sync::Notify, time::timeout};
 /// Writing a longer chunk twice takes more of a busy disk's time than it saves.
 const MAX_CHUNK_BYTES: usize = 8 * stripe::FULL_BLOCK_BYTES + stripe::MAX_FOOTER_BYTES;
 
+const MAX_JOURNAL_BYTES: u64 = 256 << 20;
+
 /// The pause that causes a checkpoint. It ends before a disk may go to sleep.
 const IDLE_TIME: Duration = Duration::from_secs(2);
 
@@ -73,20 +75,26 @@ impl Journal {
         let file = disk.open(&paths.journal(), OpenMode::ReadWrite)?;
         let half_bytes = file.len()? / 2;
         if !may_have_records(disk, paths)? {
+            // After a failed or interrupted checkpoint, these zeros may be only in the page cache.
+            for offset in [0, half_bytes] {
+                ring::write_zeros(&*file, offset, record::PAGE_BYTES as u64)?;
+            }
+            file.sync_data()?;
             self.ring.get_or_init(|| Ring::new(file, half_bytes, 0));
             return Ok(());
         }
-        let journal = disk::read_file(disk, &paths.journal(), 256 << 20)?;
-        let temporary = paths.temporaries().join("0");
+        let journal = disk::read_file(disk, &paths.journal(), MAX_JOURNAL_BYTES)?;
         for (name, chunk) in journaled_chunks(&journal) {
-            disk.open(&temporary, OpenMode::CreateNew)?
-                .write_all_at(&[io::IoSlice::new(chunk)], 0)?;
+            // In place, so that a file which has survived needs no space.
+            let path = paths.chunk(&name);
+            let mode = if disk.exists(&path)? { OpenMode::ReadWrite } else { OpenMode::CreateNew };
             disk.create_dir(&paths.chunk_dir(&name))?;
-            disk.rename(&temporary, &paths.chunk(&name))?;
+            let file = disk.open(&path, mode)?;
+            file.write_all_at(&[io::IoSlice::new(chunk)], 0)?;
+            file.set_len(chunk.len() as u64)?;
         }
-        self.ring
-            .get_or_init(|| Ring::new(file, half_bytes, half_bytes))
-            .checkpoint(Scope::Everything)
+        let ring = self.ring.get_or_init(|| Ring::new(file, half_bytes, half_bytes));
+        ring.checkpoint(Scope::Everything)
     }
 }
 
@@ -150,6 +158,7 @@ impl FileStore {
             if let Some(ring) = journal.ring.get() {
                 let _name_lock = self.lock_name(name)?;
                 self.check_new(name)?;
+                let started = std::time::Instant::now();
                 let appended = ring.append(name, &chunk, &*journal.dependencies.random);
                 let record = appended.map_err(|error| self.on_journal_error(&error))?;
                 journal.has_work.fetch_or(ring.has_full_half(), Relaxed);
@@ -157,7 +166,8 @@ impl FileStore {
                 if let Some(_record) = record {
                     temporary.rename(name)?;
                     self.index.insert(name);
-                    metrics::counter!("cairn_chunk_journal_writes_total").increment(1);
+                    metrics::histogram!("cairn_chunk_sync_seconds", "what" => "journal")
+                        .record(started.elapsed());
                     return Ok(());
                 }
             } else if journal.may_create.load(Relaxed) {
