@@ -169,9 +169,10 @@ impl<'a> ServerOnDrive<'a> {
     }
 }
 
-fn survive_cuts(format: DriveFormat, cuts: u64) {
+fn survive_cuts(format: DriveFormat, spins: bool, cuts: u64) {
     let scene = Scene::heavy();
     let drive = PowerCutDrive::new(&scene, format);
+    let drive = if spins { drive.spinning() } else { drive };
     let (launcher, mut history) = (ServerOnDrive::new(&scene, &drive), PowerCutHistory::default());
     let (mut server, mut store) = launcher.start().unwrap();
     for cut in 1..=cuts {
@@ -185,18 +186,25 @@ fn survive_cuts(format: DriveFormat, cuts: u64) {
     // Some cuts came before a snapshot, and some after one.
     assert!(server.log().contains("taking a snapshot"));
     history.assert_coverage(cuts);
+    assert_eq!(drive.path().join("data/volumes/1/journal").exists(), spins);
 }
 
 #[test]
 fn server_survives_ten_power_cuts() {
     needs!("mounts");
-    survive_cuts(DriveFormat::Ext4, CUTS);
+    survive_cuts(DriveFormat::Ext4, false, CUTS);
+}
+
+#[test]
+fn journal_of_a_hard_disk_survives_ten_power_cuts() {
+    needs!("mounts");
+    survive_cuts(DriveFormat::Ext4, true, CUTS);
 }
 
 #[test]
 fn server_on_xfs_survives_power_cuts() {
     needs!("mounts");
-    survive_cuts(DriveFormat::Xfs, FEW_CUTS);
+    survive_cuts(DriveFormat::Xfs, true, FEW_CUTS);
 }
 
 /// All daemons lose power at the same time.

@@ -3,7 +3,9 @@
 import base64
 import contextlib
 import hashlib
+import random
 import socket
+import time
 import zlib
 
 import pytest
@@ -122,6 +124,35 @@ def test_a_plain_body_must_be_as_announced(main, unchanged, data):
         ({CRC32: crc32(data), "x-amz-checksum-sha1": b64(bytes(20))}, "InvalidRequest"),
     ]:
         assert main.send("PUT", f"/{unchanged}/k", data, headers).error == (400, code), headers
+
+
+@pytest.mark.parametrize("headers", [{}, {"x-amz-server-side-encryption": "AES256"}], ids=["plain", "encrypted"])
+def test_the_signed_hash_of_a_large_object_or_part_is_checked(main, unchanged, headers):
+    data = content("signed", 5 * MIB + 77)
+    encryption = {"ServerSideEncryption": "AES256"} if headers else {}
+    upload = main.s3.create_multipart_upload(Bucket=unchanged, Key="k", **encryption)
+    part = f"/{unchanged}/k?partNumber=1&uploadId={upload['UploadId']}"
+    for target, more in [(f"/{unchanged}/k", headers), (part, {})]:
+        request = main.request("PUT", target, data, more)
+        request.body = data[:-1] + bytes([data[-1] ^ 1])
+        assert request.send().error == (400, "XAmzContentSHA256Mismatch")
+    assert "Parts" not in main.s3.list_parts(Bucket=unchanged, Key="k", UploadId=upload["UploadId"])
+    assert main.send("PUT", part, data).status == 200
+    assert main.send("PUT", f"/{unchanged}/other", data, headers).status == 200
+    assert main.read(unchanged, "other") == data
+
+
+@pytest.mark.parametrize("seed", range(6))
+def test_a_body_may_pause_anywhere_in_a_batch(main, bucket, seed):
+    draw = random.Random(seed)
+    data = content(seed, draw.choice([MIB, 4 * MIB, 8 * MIB]) + draw.choice([-1, 0, 1, 300_001]))
+    pauses = sorted(draw.choice([draw.randrange(len(data)), 256 * 1024, len(data) - 1]) for _ in range(3))
+    with main.request("PUT", f"/{bucket}/k", data).open() as connection:
+        for start, end in zip([0, *pauses], [*pauses, len(data)], strict=True):
+            connection.sendall(data[start:end])
+            time.sleep(0.3)
+        assert Response(connection).headers["etag"] == f'"{md5(data)}"'
+    assert main.read(bucket, "k") == data
 
 
 def test_a_body_needs_a_length(main, unchanged):

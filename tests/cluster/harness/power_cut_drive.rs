@@ -52,6 +52,7 @@ pub struct PowerCutDrive {
     lower: PathBuf,
     upper: PathBuf,
     format: DriveFormat,
+    spins: bool,
 }
 
 impl PowerCutDrive {
@@ -63,6 +64,7 @@ impl PowerCutDrive {
             lower: scene.path("lower"),
             upper: scene.path("upper"),
             format,
+            spins: false,
         };
         for dir in [&drive.lower, &drive.upper] {
             std::fs::create_dir(dir).unwrap();
@@ -84,6 +86,20 @@ impl PowerCutDrive {
         run("sync", &["-f", path_str(&medium)]);
         drive.mount_upper().unwrap();
         drive
+    }
+
+    /// Makes the drive report that it is a hard disk.
+    pub fn spinning(mut self) -> Self {
+        self.spins = true;
+        self.report_rotation();
+        self
+    }
+
+    fn report_rotation(&self) {
+        let device = rustix::fs::stat(&self.upper).unwrap().st_dev;
+        let (major, minor) = (rustix::fs::major(device), rustix::fs::minor(device));
+        let flag = format!("/sys/dev/block/{major}:{minor}/queue/rotational");
+        std::fs::write(flag, if self.spins { "1" } else { "0" }).unwrap();
     }
 
     /// The mount point of the daemons' file system.
@@ -141,7 +157,9 @@ impl PowerCutDrive {
             DriveFormat::Ext4 | DriveFormat::Xfs => "loop",
             DriveFormat::Ext4WithoutFlush => "loop,barrier=0",
         };
-        try_run("mount", &["-o", options, path_str(&self.backing_file()), path_str(&self.upper)])
+        try_run("mount", &["-o", options, path_str(&self.backing_file()), path_str(&self.upper)])?;
+        self.report_rotation();
+        Ok(())
     }
 }
 
