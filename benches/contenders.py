@@ -1,6 +1,7 @@
 """Cairn and MinIO with erasure coding 4+2 on six directories, as one server or as three."""
 
 import contextlib
+import hashlib
 import http.client
 import os
 import secrets
@@ -38,13 +39,25 @@ class Contender:
     secret_key: str
     # Whether all objects are in their final place.
     is_settled: Callable[[], bool] = lambda: True
+    # The directory with all its disks.
+    root: Path | None = None
 
-    def request(self, method: str, path: str) -> Request:
-        request = Request(self.urls[0], None, method, path, headers={"x-amz-content-sha256": "UNSIGNED-PAYLOAD"})
+    def request(self, method: str, path: str, payload: str = "UNSIGNED-PAYLOAD") -> Request:
+        request = Request(self.urls[0], None, method, path, headers={"x-amz-content-sha256": payload})
         return request.sign(self.access_key, self.secret_key)
 
-    def call(self, method: str, path: str, body: bytes | memoryview = b"", min_bytes: int = 0) -> traffic.Call:
-        return traffic.prepare(method, path, self.request(method, path).headers, body, min_bytes)
+    def call(self, method: str, path: str, body: bytes | memoryview = b"", min_bytes: int = 0,
+             is_signed: bool = False) -> traffic.Call:
+        request = self.request(method, path, hashlib.sha256(body).hexdigest() if is_signed else "UNSIGNED-PAYLOAD")
+        return traffic.prepare(method, path, request.headers, body, min_bytes)
+
+    def drop_page_cache(self) -> None:
+        """For the files from 200 kB on, which are not dirty."""
+        for file in self.root.rglob("*") if self.root else []:
+            with contextlib.suppress(FileNotFoundError):
+                if file.is_file() and file.stat().st_size >= 200_000:
+                    with file.open("rb") as opened:
+                        os.posix_fadvise(opened.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
     def cpu_seconds(self) -> float:
         return sum(map(cpu_seconds, self.pids))
@@ -86,7 +99,7 @@ def start_cairn(stack: contextlib.ExitStack, root: Path, machines: int, options:
         return not (store.cli("cluster", "status").get("waiting") or {}).get("contents")
 
     pids = [daemon.process.pid for daemon in daemons]
-    return Contender("Cairn", urls, pids, key["access_key"], key["secret_key"], is_packed)
+    return Contender("Cairn", urls, pids, key["access_key"], key["secret_key"], is_packed, root)
 
 
 def start_minio(
@@ -123,4 +136,4 @@ def start_minio(
         return Http(f"http://{host}:{port}").ask("GET", path).status == 200
 
     wait_until("MinIO serves", lambda: all(map(is_ready, ports)), 0.5)
-    return Contender("MinIO", urls, [process.pid for process in processes], user, password)
+    return Contender("MinIO", urls, [process.pid for process in processes], user, password, root=root)

@@ -1,4 +1,4 @@
-"""Measures one turn of a store: many S3 requests of one kind, with random data and unsigned bodies."""
+"""Measures one turn of a store: many S3 requests of one kind, with random data."""
 
 import os
 import statistics
@@ -15,7 +15,7 @@ SETUPS = {1: "one server", 3: "three servers"}
 # The objects of a turn with eight clients, by size in KiB. One client stores half as many.
 OBJECTS = {4: 2000, 64: 800, 256: 400, 1024: 200, 16384: 24, 65536: 8}
 
-# How often a turn reads each object.
+# How often a turn reads each object, unless it is cold.
 READS = 3
 
 # The CPU time of a turn includes work that a store does this long after its last response, in seconds.
@@ -54,10 +54,16 @@ def measure(store: Contender, case: Case, turn: int) -> Measurement:
     contents = objects(case, turn)
     if case.operation == "PUT":
         calls = [store.call("PUT", path, body) for path, body in contents.items()]
+    elif case.operation == "signed PUT":
+        contents = {f"{path}-signed": body for path, body in contents.items()}
+        calls = [store.call("PUT", path, body, is_signed=True) for path, body in contents.items()]
     else:
-        calls = [store.call("GET", path, min_bytes=len(body)) for path, body in contents.items()] * READS
+        calls = [store.call("GET", path, min_bytes=len(body)) for path, body in contents.items()]
+        calls *= 1 if case.operation == "cold GET" else READS
     # No turn waits for the dirty pages of the previous one.
     os.sync()
+    if case.operation == "cold GET":
+        store.drop_page_cache()
     cpu_before, began = store.cpu_seconds(), time.monotonic()
     latencies = traffic.send(store.urls, calls, case.clients)
     seconds = time.monotonic() - began

@@ -1,4 +1,4 @@
-"""What applications do with boto3's defaults, with and without TLS, and what a server costs at rest."""
+"""What boto3, mc and rclone do with their defaults, with and without TLS, and what a server costs at rest."""
 
 import contextlib
 import io
@@ -34,9 +34,9 @@ class Cost(NamedTuple):
 class Application:
     """A user of one store."""
 
-    def __init__(self, store: Contender, root: Path, certificates: Path | None) -> None:
+    def __init__(self, store: Contender, home: Path, certificates: Path | None) -> None:
         self.store = store
-        self.root = root
+        self.file = home / "file"
         self.bucket = BUCKET.lstrip("/")
         self.s3 = boto3.client(
             "s3",
@@ -47,8 +47,18 @@ class Application:
             verify=str(certificates / "public.crt") if certificates else None,
         )
         self.s3.create_bucket(Bucket=self.bucket)
+        remote = {"TYPE": "s3", "PROVIDER": "Minio", "ENDPOINT": store.urls[0], "ACCESS_KEY_ID": store.access_key,
+                  "SECRET_ACCESS_KEY": store.secret_key}
+        self.environment = {f"RCLONE_CONFIG_STORE_{name}": value for name, value in remote.items()} | {
+            "PATH": os.environ["PATH"],
+            "HOME": str(home),
+            "MC_HOST_store": store.urls[0].replace("://", f"://{store.access_key}:{store.secret_key}@"),
+        }
 
     def run(self, key: str, body: bytes) -> dict[str, Cost]:
+        def tool(command: str) -> None:
+            subprocess.run(command.split(), env=self.environment, check=True, capture_output=True)
+
         def download() -> None:
             received = io.BytesIO()
             self.s3.download_fileobj(self.bucket, key, received)
@@ -62,8 +72,11 @@ class Application:
             with ThreadPoolExecutor(8) as pool:
                 list(pool.map(read, random.Random(size).sample(range(len(body) - size), count)))
 
+        self.file.write_bytes(body)
         workloads: dict[str, Callable[[], None]] = {
-            "upload in parts of 8 MiB": lambda: self.s3.upload_fileobj(io.BytesIO(body), self.bucket, key),
+            "upload by mc": lambda: tool(f"mc --insecure cp {self.file} store{BUCKET}/{key}-mc"),
+            "upload by rclone": lambda: tool(f"rclone --no-check-certificate copyto {self.file} store:{BUCKET}/{key}-r"),
+            "upload by boto3, as the aws CLI": lambda: self.s3.upload_fileobj(io.BytesIO(body), self.bucket, key),
             "cold download": download,
             "warm download": download,
             "2,000 warm ranges of 64 KiB": lambda: read_ranges(65536, 2000),
@@ -76,7 +89,7 @@ class Application:
     def measure(self, work: Callable[[], None], is_cold: bool) -> Cost:
         os.sync()
         if is_cold:
-            self.drop_page_cache()
+            self.store.drop_page_cache()
         cpu_before, read_before, began = self.store.cpu_seconds(), self.bytes_read(), time.monotonic()
         work()
         seconds = time.monotonic() - began
@@ -84,14 +97,7 @@ class Application:
         return Cost(self.store.cpu_seconds() - cpu_before, seconds, (self.bytes_read() - read_before) / MIB)
 
     def bytes_read(self) -> int:
-        return proc_field(Path(f"/proc/{self.store.pids[0]}/io"), "read_bytes")
-
-    def drop_page_cache(self) -> None:
-        for directory, _, names in os.walk(self.root):
-            for name in names:
-                with contextlib.suppress(FileNotFoundError), open(f"{directory}/{name}", "rb") as file:
-                    if os.fstat(file.fileno()).st_size > MIB:
-                        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        return sum(proc_field(Path(f"/proc/{pid}/io"), "read_bytes") for pid in self.store.pids)
 
 
 def proc_field(file: Path, name: str) -> int:
@@ -107,32 +113,35 @@ def make_certificates(scratch: str) -> Path:
 
 
 @contextlib.contextmanager
-def applications(scratch: str, options: list[str], certificates: Path | None) -> Iterator[list[Application]]:
+def applications(scratch: str, options: list[str], certificates: Path | None,
+                 machines: int = 1) -> Iterator[list[Application]]:
     if certificates:
         options = [*options, "--tls-cert", f"{certificates}/public.crt", "--tls-key", f"{certificates}/private.key"]
     with contextlib.ExitStack() as stack:
-        ours, theirs = (Path(stack.enter_context(tempfile.TemporaryDirectory(dir=scratch))) for _ in range(2))
+        ours, theirs, home = (Path(stack.enter_context(tempfile.TemporaryDirectory(dir=scratch))) for _ in range(3))
         yield [
-            Application(start_cairn(stack, ours, 1, options), ours, certificates),
-            Application(start_minio(stack, theirs, 1, certificates=certificates), theirs, certificates),
+            Application(start_cairn(stack, ours, machines, options), home, certificates),
+            Application(start_minio(stack, theirs, machines, certificates=certificates), home, certificates),
         ]
 
 
-def workloads_table(scratch: str, rounds: int, options: list[str]) -> Iterator[str]:
-    yield "| workload | TLS | CPU s | MinIO | ratio | seconds | MinIO | MiB read from the disk | MinIO |"
-    yield "|---" * 9 + "|"
+def workloads_table(scratch: str, rounds: int, setups: list[int], options: list[str]) -> Iterator[str]:
+    yield "| workload | servers | TLS | CPU s | MinIO | ratio | seconds | MinIO | MiB read from the disk | MinIO |"
+    yield "|---" * 10 + "|"
     body = os.urandom(512 * MIB)
-    for certificates in (None, make_certificates(scratch)):
+    tls = make_certificates(scratch)
+    # Cairn's servers always use TLS among themselves, and MinIO's only if its clients do.
+    for machines, certificates in [case for case in [(1, None), (1, tls), (3, tls)] if case[0] in setups]:
         print(f"measuring applications {'with' if certificates else 'without'} TLS", file=sys.stderr)
-        with applications(scratch, options, certificates) as both:
+        with applications(scratch, options, certificates, machines) as both:
             results = [[application.run(str(turn), body) for application in both] for turn in range(rounds)]
         for name in results[0][0]:
             costs = [[result[side][name] for result in results] for side in (0, 1)]
             cairn, minio = (Cost(*map(median, zip(*side, strict=True))) for side in costs)
             ratio = median(ours[name].cpu_seconds / theirs[name].cpu_seconds for ours, theirs in results)
             yield (
-                f"| {name} | {'yes' if certificates else 'no'} | {cairn.cpu_seconds:.2f} | {minio.cpu_seconds:.2f} "
-                f"| {ratio:.2f} | {cairn.seconds:.1f} | {minio.seconds:.1f} "
+                f"| {name} | {machines} | {'yes' if certificates else 'no'} | {cairn.cpu_seconds:.2f} "
+                f"| {minio.cpu_seconds:.2f} | {ratio:.2f} | {cairn.seconds:.1f} | {minio.seconds:.1f} "
                 f"| {cairn.mib_read:.0f} | {minio.mib_read:.0f} |"
             )
 

@@ -1,7 +1,7 @@
 """Compares Cairn with MinIO through S3: the servers' CPU time, the rate, and the 99th percentile of the latency.
 
 Both stores run with erasure coding 4+2 on six directories in TMPDIR, and otherwise with their default settings. They
-get the same requests in alternating turns, with random data and unsigned bodies. Use an idle machine.
+get the same requests in alternating turns, with random data. Use an idle machine.
 """
 
 import argparse
@@ -38,7 +38,8 @@ def compare(machines: int, scratch: str, options: argparse.Namespace) -> Results
                     cairn, minio = [measure(store, case, turn) for store in stores[::order]][::order]
                     results[case].append((cairn, minio))
 
-        take_turns(["PUT", "GET"], options.kib)
+        take_turns(["PUT", "GET"], [kib for kib in options.kib if kib < 1024])
+        take_turns(["PUT", "signed PUT", "cold GET", "GET"], [kib for kib in options.kib if kib >= 1024])
         if 4 in options.kib:
             wait_until("all small objects are packed", lambda: all(store.is_settled() for store in stores), 1)
             take_turns(["packed GET"], [4])
@@ -67,7 +68,8 @@ def main() -> None:
             print(table(measured), end="\n\n", flush=True)
             results |= measured
         if "applications" in options.tables:
-            print(*workloads_table(scratch, options.rounds, options.server), "", sep="\n", flush=True)
+            lines = workloads_table(scratch, options.rounds, options.machines, options.server)
+            print(*lines, "", sep="\n", flush=True)
         if "rest" in options.tables:
             print(*rest_table(scratch, options.server), "", sep="\n", flush=True)
         if "files" in options.tables:
