@@ -2,7 +2,7 @@
 
 use crate::harness::{
     Daemon, DaemonExit, DriveFormat, MixedWorkload, PowerCutDrive, Scene, Store, TestCluster,
-    eventually, names, needs, server_arguments_with,
+    command, eventually, names, needs, server_arguments_with,
 };
 use client::{Client, admin::LocatedChunk};
 use proto::v1::{
@@ -143,12 +143,14 @@ struct ServerOnDrive<'a> {
     scene: &'a Scene,
     drive: &'a PowerCutDrive,
     arguments: Vec<String>,
+    /// Whether the drive looks like a hard disk.
+    spins: bool,
 }
 
 impl<'a> ServerOnDrive<'a> {
     fn new(scene: &'a Scene, drive: &'a PowerCutDrive) -> Self {
         let arguments = server_arguments_with(scene, &drive.path().join("data"), CONFIG);
-        Self { scene, drive, arguments }
+        Self { scene, drive, arguments, spins: false }
     }
 
     fn secret(&self) -> PathBuf {
@@ -156,7 +158,8 @@ impl<'a> ServerOnDrive<'a> {
     }
 
     fn start(&self) -> Result<(Daemon, Store), DaemonExit> {
-        let mut server = self.scene.daemon("server", &self.arguments);
+        let command = if self.spins { self.drive.command_on_hard_disk() } else { command() };
+        let mut server = self.scene.daemon_with_command(command, "server", &self.arguments);
         let ready = server.try_ready()?;
         Ok((server, Store { credentials: ready["credentials"].as_str().unwrap().into() }))
     }
@@ -172,8 +175,8 @@ impl<'a> ServerOnDrive<'a> {
 fn survive_cuts(format: DriveFormat, spins: bool, cuts: u64) {
     let scene = Scene::heavy();
     let drive = PowerCutDrive::new(&scene, format);
-    let drive = if spins { drive.spinning() } else { drive };
-    let (launcher, mut history) = (ServerOnDrive::new(&scene, &drive), PowerCutHistory::default());
+    let launcher = ServerOnDrive { spins, ..ServerOnDrive::new(&scene, &drive) };
+    let mut history = PowerCutHistory::default();
     let (mut server, mut store) = launcher.start().unwrap();
     for cut in 1..=cuts {
         history.run_round(&scene, &store, cut, || launcher.cut(server)).unwrap();

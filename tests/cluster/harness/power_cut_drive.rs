@@ -11,7 +11,7 @@
 //!
 //! Before the cut, random parts of the cache are written out, as a real drive may do.
 
-use super::{Scene, eventually};
+use super::{Scene, eventually, program, tested_binary};
 use rand::RngExt;
 use std::{
     fs::{File, OpenOptions},
@@ -52,7 +52,6 @@ pub struct PowerCutDrive {
     lower: PathBuf,
     upper: PathBuf,
     format: DriveFormat,
-    spins: bool,
 }
 
 impl PowerCutDrive {
@@ -64,7 +63,6 @@ impl PowerCutDrive {
             lower: scene.path("lower"),
             upper: scene.path("upper"),
             format,
-            spins: false,
         };
         for dir in [&drive.lower, &drive.upper] {
             std::fs::create_dir(dir).unwrap();
@@ -88,23 +86,26 @@ impl PowerCutDrive {
         drive
     }
 
-    /// Makes the drive report that it is a hard disk.
-    pub fn spinning(mut self) -> Self {
-        self.spins = true;
-        self.report_rotation();
-        self
-    }
-
-    fn report_rotation(&self) {
-        let device = rustix::fs::stat(&self.upper).unwrap().st_dev;
-        let (major, minor) = (rustix::fs::major(device), rustix::fs::minor(device));
-        let flag = format!("/sys/dev/block/{major}:{minor}/queue/rotational");
-        std::fs::write(flag, if self.spins { "1" } else { "0" }).unwrap();
-    }
-
     /// The mount point of the daemons' file system.
     pub fn path(&self) -> &Path {
         &self.upper
+    }
+
+    /// A command for the binary, to which the drive looks like a hard disk. Cairn takes every loop device for flash, so
+    /// the process gets a `/sys/dev/block` of its own. It keeps no mount of another test busy.
+    pub fn command_on_hard_disk(&self) -> Command {
+        const SCRIPT: &str = r#"
+            findmnt -rno TARGET | grep /cairn-cluster- | grep -v "^${DRIVE%/*}/" | xargs -r -n 1 umount -l
+            set -e
+            mount -t tmpfs none /sys/dev/block
+            mkdir -p /sys/dev/block/sda/queue
+            echo 1 >/sys/dev/block/sda/queue/rotational
+            ln -s sda "/sys/dev/block/$(mountpoint -d "$DRIVE")"
+            exec "$0" "$@"
+        "#;
+        let mut command = program(Path::new("unshare"));
+        command.args(["--mount", "sh", "-c", SCRIPT, tested_binary()]).env("DRIVE", &self.upper);
+        command
     }
 
     /// The file that backs the drive.
@@ -157,9 +158,7 @@ impl PowerCutDrive {
             DriveFormat::Ext4 | DriveFormat::Xfs => "loop",
             DriveFormat::Ext4WithoutFlush => "loop,barrier=0",
         };
-        try_run("mount", &["-o", options, path_str(&self.backing_file()), path_str(&self.upper)])?;
-        self.report_rotation();
-        Ok(())
+        try_run("mount", &["-o", options, path_str(&self.backing_file()), path_str(&self.upper)])
     }
 }
 
