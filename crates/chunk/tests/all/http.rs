@@ -80,7 +80,7 @@ async fn a_cold_read_prefetches_its_range_in_large_pieces_and_nothing_else() {
 }
 
 #[tokio::test]
-async fn on_flash_only_short_or_repeated_reads_use_the_page_cache() {
+async fn on_flash_only_short_or_popular_reads_use_the_page_cache() {
     let fixture = ServerFixture::new().await;
     *fixture.disk.spins.lock() = Some(false);
     fixture.server.close().await;
@@ -93,7 +93,7 @@ async fn on_flash_only_short_or_repeated_reads_use_the_page_cache() {
         fixture.send(get.body(Full::new(Bytes::new())).unwrap()).await.body
     };
     let ranges = [0..1 << 20, 2_100_001..3_200_000, 4_259_560..body.len()];
-    for range in &ranges {
+    for range in ranges.iter().chain([&ranges[2]; 2]) {
         assert!(read(range).await.unwrap() == body.slice(range.clone()), "{range:?}");
     }
     assert_eq!(*fixture.disk.prefetched.lock(), []);
