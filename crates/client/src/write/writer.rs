@@ -349,7 +349,7 @@ impl DataWriter {
         let time_limit = if batch.is_large() { 2 * BATCH_TIME } else { self.spec.stall_timeout };
         let mut deadline = std::pin::pin!(sleep_until(Instant::now() + time_limit));
         let mut may_open = true;
-        // The end of the source is awaited with its last batch, so that the footers follow that at once.
+        // The end of the source is briefly awaited with its last batch, so that the footers follow that at once.
         while !batch.is_full() || self.spec.length == Some(self.written.size) {
             let read = tokio::select! {
                 biased;
@@ -360,7 +360,7 @@ impl DataWriter {
                 }
                 read = batch.read(source) => read.map_err(read_error)?,
                 () = &mut deadline, if batch.is_large() || active.is_some() => {
-                    if batch.is_large() {
+                    if batch.is_large() || batch.is_full() {
                         break;
                     }
                     may_open = false;
@@ -377,6 +377,9 @@ impl DataWriter {
             if active.is_none() && may_open {
                 *active = Some(self.open_metachunk().await?);
                 deadline.as_mut().reset(Instant::now() + time_limit);
+            }
+            if batch.is_full() && self.spec.length == Some(self.written.size) {
+                deadline.as_mut().reset(Instant::now() + BATCH_TIME);
             }
         }
         Ok(true)
