@@ -36,8 +36,9 @@ use tokio_util::task::AbortOnDropHandle;
 /// The number of batches that an upload keeps in memory.
 pub(crate) const BATCHES_IN_FLIGHT: u32 = 4;
 
-/// The most stripes in a batch for the disks of this process, which write each position's blocks with one call.
-const MAX_LOCAL_STRIPES: u32 = 16;
+/// The most stripes in a batch for the disks of this process, which write each position's blocks with one call. With
+/// 4+2, an upload then holds at most 12 MiB.
+const MAX_LOCAL_STRIPES: u32 = 8;
 
 /// The same for other servers. Their links would stand idle while a large batch is filled.
 const MAX_STRIPES: u32 = 4;
