@@ -8,12 +8,12 @@ use std::{
     sync::Arc,
 };
 use tokio::{
-    io::{AsyncRead, AsyncReadExt},
+    io::{AsyncRead, AsyncReadExt, BufReader},
     task::spawn_blocking,
 };
 
 /// The size of each read from the file.
-const READ_BYTES: usize = 1 << 20;
+const READ_BYTES: usize = 512 << 10;
 
 /// Verifies that the bytes read from a file are a consistent snapshot of it.
 #[derive(Clone)]
@@ -37,7 +37,9 @@ impl FileChangeCheck {
         (&file).rewind()?;
         let mut reader = tokio::fs::File::from_std(file.try_clone()?);
         reader.set_max_buf_size(READ_BYTES);
-        let reader = reader.take(before.len());
+        // Each read of the file switches to another thread and back, and an upload asks for one block at a time.
+        let buffer_bytes = before.len().clamp(1, READ_BYTES as u64) as usize;
+        let reader = BufReader::with_capacity(buffer_bytes, reader.take(before.len()));
         Ok((Self { file: Arc::new(file), before }, reader))
     }
 
