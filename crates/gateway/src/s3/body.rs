@@ -21,7 +21,8 @@ use s3::{
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-/// From this size on, one task computes the SHA-256 of signed data while another encodes it.
+/// From this size on, one task computes the SHA-256 of signed data while another encodes it, unless the processor has
+/// instructions for that hash.
 const READ_AHEAD_FROM_BYTES: u64 = 2 << 20;
 
 /// Timeout for reading a buffered body, so that a slow client cannot hold its memory.
@@ -99,7 +100,7 @@ impl S3RequestBody {
             self.framing,
             BodyFraming::Hashed(_) | BodyFraming::Chunks { chain: Some(_), .. }
         );
-        if signed && length >= READ_AHEAD_FROM_BYTES {
+        if signed && length >= READ_AHEAD_FROM_BYTES && Sha256Slot::new().is_none() {
             incoming.frames = read_ahead(incoming.frames);
         }
         Ok(incoming)
