@@ -70,8 +70,8 @@ Example: cairn cluster lost")]
     Lost,
     /// End the warning about a separate gateway that will not return
     #[command(after_help = "\
-A gateway that is stopped with SIGTERM or Ctrl-C causes no warning. A forgotten gateway is watched
-again as soon as it reports.
+Use the name that `cairn status` prints. A gateway that is stopped with SIGTERM or Ctrl-C while the
+cluster runs causes no warning. A forgotten gateway is watched again as soon as it reports.
 
 Example: cairn cluster forget-gateway web3:9000")]
     ForgetGateway {

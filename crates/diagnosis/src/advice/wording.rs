@@ -497,7 +497,7 @@ impl Finding {
                     .impact(Impact::Logins)
             }
             Self::GatewaySilent { gateway, seconds } => {
-                let text = format!("gateway {gateway} has not reported for {}: it is dead, frozen or cut off", format_duration(*seconds));
+                let text = format!("gateway {gateway} has not reported for at least {}: it is dead, frozen or cut off", format_duration(*seconds));
                 let gateway = shell_word(gateway);
                 Wording::new("gateway", text).step(text!(
                     Say "check its machine and restart it; if it will not return, run ",

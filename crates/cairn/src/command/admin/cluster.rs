@@ -171,7 +171,9 @@ async fn run_action(command: ClusterCommand, output: Output) -> anyhow::Result<E
             let client = session::open(&command.access, output).await?;
             client.cluster().forget_gateway(&gateway).await?;
             let json = serde_json::json!({"gateway": gateway});
-            output.show(&json, |_| format!("gateway {} is forgotten", printable(&gateway)))?;
+            output.show(&json, |_| {
+                format!("gateway {} is forgotten, until it reports again", printable(&gateway))
+            })?;
             return Ok(Exit::Ok);
         }
         ClusterAction::Upgrade { without: skipped_nodes } => {
