@@ -8,7 +8,7 @@ const MAGIC: &[u8; 8] = b"CAIRNJ01";
 /// Records begin at multiples of this, so that no append writes to a sector of an earlier record.
 pub(super) const PAGE_BYTES: usize = 4096;
 
-/// Tells the records of one use of a half from those of earlier uses, and from a chunk's data.
+/// Distinguishes the records of one use of a half from those of earlier uses, and from a chunk's data.
 pub(super) type Salt = [u8; 16];
 
 /// The length of the record for a chunk of `bytes`.
