@@ -75,7 +75,7 @@ class Application:
         self.file.write_bytes(body)
         workloads: dict[str, Callable[[], None]] = {
             "upload by mc": lambda: tool(f"mc --insecure cp {self.file} store{BUCKET}/{key}-mc"),
-            "upload by rclone": lambda: tool(f"rclone --no-check-certificate copyto {self.file} store:{BUCKET}/{key}-r"),
+            "upload by rclone": lambda: tool(f"rclone --no-check-certificate copyto {self.file} store:{BUCKET}/{key}r"),
             "upload by boto3, as the aws CLI": lambda: self.s3.upload_fileobj(io.BytesIO(body), self.bucket, key),
             "cold download": download,
             "warm download": download,
