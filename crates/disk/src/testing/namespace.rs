@@ -214,7 +214,7 @@ impl Namespace {
 
     /// Makes all entries durable.
     pub fn sync_all(&mut self) {
-        self.lose_power(|| false);
+        *self = self.copy();
     }
 
     /// Returns a fully synced copy.
