@@ -42,8 +42,16 @@ struct MappingCache {
     by_size: BTreeMap<usize, MappingStack>,
     bytes: usize,
     max_bytes: usize,
-    /// The bytes of the optional buffers that are in use, by [`BufferUse`].
-    optional_bytes: [usize; 2],
+    /// By [`BufferUse`].
+    optional: [OptionalBuffers; 2],
+}
+
+/// The optional buffers of one use that have been taken.
+#[derive(Debug, Default)]
+struct OptionalBuffers {
+    bytes: usize,
+    count: usize,
+    max_count: Option<usize>,
 }
 
 #[derive(Debug, Default)]
@@ -59,7 +67,7 @@ impl Default for BufferPool {
             by_size: BTreeMap::new(),
             bytes: 0,
             max_bytes: 32 << 20,
-            optional_bytes: [0; 2],
+            optional: Default::default(),
         })))
     }
 }
@@ -77,11 +85,14 @@ impl BufferPool {
     /// each gets at most an eighth of what is left. So they shrink as their users multiply.
     pub fn take_optional(&self, purpose: BufferUse, bytes: usize) -> Option<Buffer> {
         let mut cache = self.0.lock();
-        let left = cache.max_bytes.saturating_sub(cache.optional_bytes[purpose as usize]);
-        if mapping_bytes(bytes) > left / 8 {
+        let max_bytes = cache.max_bytes;
+        let taken = &mut cache.optional[purpose as usize];
+        let left = max_bytes.saturating_sub(taken.bytes);
+        if mapping_bytes(bytes) > left / 8 || taken.max_count.is_some_and(|max| taken.count >= max) {
             return None;
         }
-        cache.optional_bytes[purpose as usize] += mapping_bytes(bytes);
+        taken.bytes += mapping_bytes(bytes);
+        taken.count += 1;
         drop(cache);
         let mut buffer = self.take(bytes);
         buffer.optional_use = Some(purpose);
@@ -107,6 +118,11 @@ impl BufferPool {
     /// Sets the cache limit, which is 32 MiB by default. For processes that call [`Self::release_idle`].
     pub fn set_limit(&self, bytes: usize) {
         self.0.lock().max_bytes = bytes;
+    }
+
+    /// Limits the number of optional buffers of one use.
+    pub fn set_max_optional(&self, purpose: BufferUse, count: usize) {
+        self.0.lock().optional[purpose as usize].max_count = Some(count);
     }
 
     /// Returns the buffers to the system that were not used since the last call.
@@ -184,7 +200,9 @@ impl AsMut<[u8]> for Buffer {
 impl Drop for Buffer {
     fn drop(&mut self) {
         if let Some(purpose) = self.optional_use {
-            self.pool.0.lock().optional_bytes[purpose as usize] -= mapping_bytes(self.bytes);
+            let taken = &mut self.pool.0.lock().optional[purpose as usize];
+            taken.bytes -= mapping_bytes(self.bytes);
+            taken.count -= 1;
         }
         let memory = std::mem::replace(&mut self.memory, BufferMemory::Heap(Vec::new()));
         let BufferMemory::Mapped(mapping) = memory else { return };
@@ -228,6 +246,17 @@ mod tests {
         assert!(buffers.take_optional(BufferUse::Download, 2 * STEP_BYTES).is_some());
         drop(first);
         assert!(buffers.take_optional(BufferUse::Upload, 2 * STEP_BYTES).is_some());
+    }
+
+    #[test]
+    fn the_number_of_optional_buffers_can_be_limited() {
+        let buffers = BufferPool::default();
+        buffers.set_max_optional(BufferUse::Upload, 1);
+        let first = buffers.take_optional(BufferUse::Upload, STEP_BYTES).unwrap();
+        assert!(buffers.take_optional(BufferUse::Upload, STEP_BYTES).is_none());
+        assert!(buffers.take_optional(BufferUse::Download, STEP_BYTES).is_some());
+        drop(first);
+        assert!(buffers.take_optional(BufferUse::Upload, STEP_BYTES).is_some());
     }
 
     #[test]

@@ -10,10 +10,13 @@ use operator::ClientExt;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::{future::Future, time::Duration};
 use tokio::{net::TcpListener, task::JoinHandle};
-use transport::{App, BUFFERS, Budget, OlderCallers, Secret};
+use transport::{App, BUFFERS, Budget, BufferUse, OlderCallers, Secret};
 
 /// How often the recorder moves samples into its histograms; pending samples use memory.
 const METRICS_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Further uploads would only hold their batches while they wait for a thread, so they get single stripes.
+const LARGE_BATCHES_PER_THREAD: usize = 16;
 
 /// The maximum number of listeners of a daemon: cluster traffic, S3, Swift, public containers and the console.
 const MAX_LISTENERS: u64 = 5;
@@ -55,6 +58,8 @@ pub fn record_metrics(detail: MetricsDetail) -> anyhow::Result<PrometheusHandle>
 /// Exports the use of the memory for transfers, returns idle buffers to the system, and drops expired cache entries.
 pub fn watch_memory(memory: Budget) {
     BUFFERS.set_limit(usize::try_from(memory.capacity() / 8).unwrap_or(usize::MAX));
+    let threads = tokio::runtime::Handle::current().metrics().num_workers();
+    BUFFERS.set_max_optional(BufferUse::Upload, LARGE_BATCHES_PER_THREAD * threads);
     tokio::spawn(async move {
         loop {
             metrics::gauge!("cairn_transfer_memory_limit_bytes").set(memory.capacity() as f64);
