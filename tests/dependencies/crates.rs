@@ -125,7 +125,7 @@ fn the_gateway_reaches_the_cluster_only_through_the_client_library() {
         "wal",
         "kvstore",
     ];
-    for krate in ["gateway", "iam", "jobs", "sites", "gateway-console"] {
+    for krate in ["gateway", "iam", "jobs", "sites", "operate", "gateway-console"] {
         let uses = &all[krate];
         assert_eq!(uses.iter().find(|d| below.contains(&d.as_str())), None, "{krate}");
         assert!(uses.iter().any(|d| d == "cairn-client"), "the test found no dependencies");

@@ -1,6 +1,10 @@
 //! Maps errors to a kind, a message and an exit code.
 
 use model::{ErrorCause, ErrorKind};
+pub use operate::{
+    failure::{UsageError, chain},
+    usage,
+};
 use serde::Serialize;
 use std::fmt;
 use transport::SecretError;
@@ -51,18 +55,6 @@ impl From<Exit> for std::process::ExitCode {
         Self::from(exit as u8)
     }
 }
-
-/// A usage error; nothing was attempted.
-#[derive(Debug)]
-pub struct UsageError(pub String);
-
-impl fmt::Display for UsageError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl std::error::Error for UsageError {}
 
 /// The failure of several items, with a line for each.
 #[derive(Debug)]
@@ -115,12 +107,6 @@ impl fmt::Display for InterruptedError {
 
 impl std::error::Error for InterruptedError {}
 
-/// Creates a `UsageError` with a formatted message.
-macro_rules! usage {
-    ($($message:tt)*) => { anyhow::Error::new($crate::failure::UsageError(format!($($message)*))) };
-}
-pub(crate) use usage;
-
 /// An error as it is printed, with its exit code.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 pub struct ErrorReport {
@@ -146,11 +132,6 @@ impl ErrorReport {
     pub fn exit(&self) -> Exit {
         self.exit
     }
-}
-
-/// Formats an error and all its causes on one line.
-pub fn chain(error: &anyhow::Error) -> String {
-    error.chain().map(ToString::to_string).collect::<Vec<_>>().join(": ")
 }
 
 /// The message of one of an error's causes. The library's advice after a wrong password is for programs.

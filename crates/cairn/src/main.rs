@@ -6,14 +6,12 @@
 //! translates MinIO's way of starting.
 #![forbid(unsafe_code)]
 
-mod apply;
 mod arguments;
 mod command;
 mod config;
 mod credentials;
 mod daemon;
 mod failure;
-mod identity;
 #[cfg(test)]
 mod manual;
 mod minio;
@@ -25,6 +23,7 @@ use clap::{CommandFactory, FromArgMatches, error::ErrorKind};
 use config::{VariableUse, Variables};
 use failure::{ErrorReport, Exit};
 use minio::MinioArgs;
+use operate::{apply, identity};
 use output::Output;
 use std::{ffi::OsString, process::ExitCode};
 

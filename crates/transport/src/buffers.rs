@@ -88,7 +88,8 @@ impl BufferPool {
         let max_bytes = cache.max_bytes;
         let taken = &mut cache.optional[purpose as usize];
         let left = max_bytes.saturating_sub(taken.bytes);
-        if mapping_bytes(bytes) > left / 8 || taken.max_count.is_some_and(|max| taken.count >= max) {
+        if mapping_bytes(bytes) > left / 8 || taken.max_count.is_some_and(|max| taken.count >= max)
+        {
             return None;
         }
         taken.bytes += mapping_bytes(bytes);

@@ -22,7 +22,7 @@ struct ReadyView<'a> {
 
 pub async fn run(command: ReadyCommand, output: Output) -> anyhow::Result<()> {
     let variable = |name| {
-        let value = crate::config::cleaned(&std::env::var(name).ok()?).to_owned();
+        let value = operate::apply::cleaned(&std::env::var(name).ok()?).to_owned();
         (!value.is_empty()).then_some(value)
     };
     let given = command.address.or(variable("CAIRN_ADMIN_LISTEN")).or(variable("CAIRN_LISTEN"));

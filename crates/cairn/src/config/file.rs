@@ -13,11 +13,11 @@ use super::{
     oidc::OidcSection,
     policy::{self, PolicySection},
     s3::S3Section,
-    variables::unquoted,
     vault::VaultSection,
 };
 use crate::failure::usage;
 use model::Policy;
+use operate::apply::unquoted;
 use serde::Deserialize;
 use std::path::Path;
 

@@ -56,7 +56,7 @@ pub use store_path::{
 };
 pub use units::{ByteSize, RateSetting, TimeSpan};
 pub use validate::{base_url, check_path};
-pub use variables::{VariableUse, Variables, cleaned, unquoted};
+pub use variables::{VariableUse, Variables};
 pub use volume::{Volume, VolumeSpec, host_location, host_name, resolve as resolve_volumes};
 pub use volume_patterns::{MAX_EXPANDED, expand as expand_volumes};
 

@@ -6,6 +6,7 @@ use clap::{
     error::{ContextKind, ContextValue},
     parser::ValueSource,
 };
+use operate::apply::{cleaned, unquoted};
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
@@ -63,25 +64,6 @@ pub struct VariableUse {
     /// The settings file.
     file: Option<PathBuf>,
     command: String,
-}
-
-/// A value without the blanks, the carriage return and the quotes that `--env-file` keeps. A path that exists with them
-/// stays as it is, because a store may be there.
-pub fn cleaned(value: &str) -> &str {
-    let trimmed = value.trim();
-    let clean = unquoted(trimmed).map_or(trimmed, str::trim);
-    let exists = |item: &str| !clean.contains(item) && Path::new(item).exists();
-    let is_literal = value.split(',').any(exists);
-    if is_literal { value } else { clean }
-}
-
-/// The text between quotes at both ends.
-pub fn unquoted(value: &str) -> Option<&str> {
-    let between = |quote: char| {
-        let inner = value.strip_prefix(quote)?.strip_suffix(quote)?;
-        (!inner.contains(quote)).then_some(inner)
-    };
-    between('"').or_else(|| between('\''))
 }
 
 impl Variables {

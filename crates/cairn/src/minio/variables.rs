@@ -2,8 +2,7 @@
 
 use super::env_file;
 use crate::{
-    apply::{KeyVariables, read_text},
-    config::cleaned,
+    apply::{KeyVariables, cleaned, read_text},
     failure::usage,
 };
 use std::{

@@ -3,8 +3,7 @@
 
 use super::Declared;
 use crate::{
-    apply::{self, Declarations, Environment, StartRun, VariableSource},
-    config::cleaned,
+    apply::{self, Declarations, Environment, StartRun, VariableSource, cleaned},
     daemon::reload::RenewalTimer,
     failure::chain,
 };

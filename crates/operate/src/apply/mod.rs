@@ -27,7 +27,7 @@ mod variables;
 
 pub use declarations::{Declarations, DeclaredBucket};
 pub use file::read_file;
-pub use input::{Environment, read_text};
+pub use input::{Environment, cleaned, read_text, unquoted};
 pub use planner::PlanOptions;
 pub use start::{Review, StartRun, shared_passwords};
 pub use step::Step;

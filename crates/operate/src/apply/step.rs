@@ -1,11 +1,9 @@
 //! The steps of a plan, and their execution.
 
 use super::declarations::{DeclaredBucket, DeclaredIdentity};
-use crate::{
-    identity::{now_micros, register_provider},
-    output::printable,
-};
+use crate::identity::{now_micros, register_provider};
 use client::{Client, Error};
+use logging::printable;
 use model::{
     AccessKeyId, AccountName, Claim, ContainerLock, DocumentKind, ErrorKind, PolicyName,
     ReplicationRule, Role, SecretKey, Subject, UserKey, UserName, Versioning,

@@ -11,7 +11,7 @@ use super::{
     input::{self, Environment},
     replication::{replica_field, rule_field},
 };
-use crate::failure::usage;
+use crate::usage;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use model::{
     AccountName, ContainerLock, DefaultRetention, DocumentKind, IdentityKind, IdentityName, Period,

@@ -2,7 +2,7 @@
 //!
 //! An `origin` is the file and line, or the variable, that messages name.
 
-use crate::failure::usage;
+use crate::usage;
 use model::{
     AccessKeyId, AccountName, ContainerLock, ContainerName, DocumentKind, Identity, IdentityName,
     Limits, PolicyName, ReplicationRule, Role, SecretKey, UserKey, UserName,

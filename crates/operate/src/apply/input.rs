@@ -1,6 +1,5 @@
 //! Reads the variables and files that declarations refer to. No error contains their contents.
 
-use crate::config::unquoted;
 use anyhow::{Context, Result, anyhow, ensure};
 use model::ContainerName;
 use std::{ffi::OsString, fs::File, io::Read, path::Path};
@@ -55,4 +54,23 @@ pub fn bucket_name(name: &str) -> Result<ContainerName> {
     s3::route::check_bucket_name(name)
         .map_err(|error| anyhow!("bucket {name:?}: {}", error.message))?;
     Ok(name.parse()?)
+}
+
+/// A value without the blanks, the carriage return and the quotes that `--env-file` keeps. A path that exists with them
+/// stays as it is, because a store may be there.
+pub fn cleaned(value: &str) -> &str {
+    let trimmed = value.trim();
+    let clean = unquoted(trimmed).map_or(trimmed, str::trim);
+    let exists = |item: &str| !clean.contains(item) && Path::new(item).exists();
+    let is_literal = value.split(',').any(exists);
+    if is_literal { value } else { clean }
+}
+
+/// The text between quotes at both ends.
+pub fn unquoted(value: &str) -> Option<&str> {
+    let between = |quote: char| {
+        let inner = value.strip_prefix(quote)?.strip_suffix(quote)?;
+        (!inner.contains(quote)).then_some(inner)
+    };
+    between('"').or_else(|| between('\''))
 }

@@ -5,9 +5,8 @@ use super::{
     declarations::{
         Declarations, DeclaredAccount, DeclaredBucket, DeclaredKey, DeclaredUser, Problems,
     },
-    input::{self, Environment},
+    input::{self, Environment, cleaned},
 };
-use crate::config::cleaned;
 use anyhow::{Result, anyhow, bail};
 use model::{AccountName, DocumentKind, Role, SecretKey};
 use std::{path::Path, str::FromStr};
