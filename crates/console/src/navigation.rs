@@ -57,6 +57,7 @@ pub fn tabs(role: Option<Role>, current: Section) -> Vec<Tab> {
     use Section::{Access, Activity, Files, Health, Space};
     let sections: &[Section] = match role {
         Some(Role::Operator) => &[Files, Access, Health, Activity, Space],
+        Some(Role::Viewer) => &[Health, Activity, Space],
         Some(Role::Reseller | Role::Admin) => &[Files, Access, Activity, Space],
         Some(_) => &[Files, Access],
         None => &[],

@@ -216,7 +216,7 @@ impl UserRequest {
     /// Whether the user may see the cluster's report.
     pub fn may_see_cluster(&self) -> bool {
         let is_allowed = |action| self.is_not_denied(action);
-        self.may(Right::Cluster) && REPORT_ACTIONS.into_iter().all(is_allowed)
+        self.user.role.sees_cluster() && REPORT_ACTIONS.into_iter().all(is_allowed)
     }
 
     /// Whether no policy of the user denies an action that concerns no bucket.
@@ -295,9 +295,11 @@ impl UserRequest {
         Ok(result?)
     }
 
-    /// The shared cluster report. Only for operators.
+    /// The shared cluster report. Only for operators and viewers.
     pub async fn cluster_snapshot(&self) -> Result<Arc<ClusterSnapshot>> {
-        self.require(Right::Cluster)?;
+        if !self.user.role.sees_cluster() {
+            self.require(Right::Cluster)?;
+        }
         for action in REPORT_ACTIONS {
             self.require_not_denied(action)?;
         }

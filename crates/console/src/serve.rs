@@ -134,6 +134,9 @@ async fn apply_form_rule(
     if !link.is_empty() {
         page.content = forms::link_to_page(&page.content, &link);
     }
+    if request.user.role == Role::Viewer {
+        page.content = forms::read_only(&page.content);
+    }
     show_refusal(&mut page, request, method, uri, &link);
     Ok(Reply::Page(page))
 }

@@ -54,7 +54,7 @@ pub async fn authenticate(request: &ConsoleRequest) -> Result<SessionState> {
     let Some(cookie) = cookie(request)? else { return Ok(SessionState::Anonymous) };
     let state = with_timeout(Box::pin(look_up(request, &cookie))).await?;
     match &state {
-        SessionState::Valid(user) if user.role == Role::Operator => {
+        SessionState::Valid(user) if user.role.sees_cluster() => {
             request.state.operators.insert(cookie.login.id, ());
         }
         SessionState::Valid(_) => {}

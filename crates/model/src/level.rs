@@ -45,3 +45,6 @@ pub const ENDED_LOGINS: u32 = 15;
 
 /// The feature level from which the commit of a version can delete another object, which makes a rename atomic.
 pub const RENAMES: u32 = 15;
+
+/// The feature level from which a user or an IAM role can be a viewer.
+pub const VIEWERS: u32 = 15;

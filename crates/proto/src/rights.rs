@@ -51,6 +51,12 @@ const OPEN_TO_ACCESS_KEYS: &str = "GetMap ShowAccount ListContainers \
     UpdateObject DescribeObject LockObject TruncateObject \
     DeleteObject DeleteObjects RemoveObject RemoveObjects";
 
+/// The RPCs that a viewer may call. None changes a record, or returns an object or a secret.
+const OPEN_TO_VIEWERS: &str = "GetMap GetStatus GetUpkeep GetMembers GetSets GetRecovery ListLostObjects \
+    GetActivity GetTrace GetUsage GetAccountUsage GetSpace MeasureSpace \
+    ListJobs ListReplications ListSites ListAccessKeys \
+    ListAccounts ListSuspendedAccounts ShowAccount ListContainers FindContainers";
+
 /// A method and its options.
 #[derive(Debug)]
 pub struct Rpc {
@@ -84,6 +90,11 @@ impl Rpc {
         static NAMES: LazyLock<BTreeSet<&str>> =
             LazyLock::new(|| OPEN_TO_ACCESS_KEYS.split_whitespace().collect());
         self.right <= Right::Manage && NAMES.contains(self.name)
+    }
+
+    /// Whether the role `viewer` may make the call, whatever right it needs.
+    pub fn is_open_to_viewers(&self) -> bool {
+        OPEN_TO_VIEWERS.split_whitespace().any(|name| name == self.name)
     }
 
     /// Whether a policy can allow the call to a user whose base role lacks the right.
@@ -148,6 +159,15 @@ mod tests {
             let needs_no_right = ["GetMap", "ListShareLinks", "EndShareLink"].contains(&rpc.name);
             assert!(rpc.is_open_to_policies() || needs_no_right, "{}", rpc.name);
             assert!(!matches!(rpc.effect, Effect::Rights | Effect::Login), "{}", rpc.name);
+        }
+    }
+
+    #[test]
+    fn viewers_reach_only_rpcs_that_change_nothing() {
+        let open = Vec::from_iter(Rpc::all().filter(|rpc| rpc.is_open_to_viewers()));
+        assert_eq!(open.len(), OPEN_TO_VIEWERS.split_whitespace().count());
+        for rpc in open {
+            assert!(matches!(rpc.effect, Effect::Status | Effect::Read), "{}", rpc.name);
         }
     }
 

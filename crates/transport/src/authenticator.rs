@@ -12,7 +12,7 @@ use crate::{
 use futures::future::BoxFuture;
 use http::{Extensions, HeaderMap, HeaderValue, header, request::Parts};
 use model::{
-    AccessKeyId, AccountName, Error, ErrorKind, Right, SYSTEM_ACCOUNT, Subject, TraceId,
+    AccessKeyId, AccountName, Error, ErrorKind, Right, Role, SYSTEM_ACCOUNT, Subject, TraceId,
     iam::Protocol,
 };
 use parking_lot::RwLock;
@@ -39,6 +39,11 @@ impl Caller {
         }
     }
 
+    /// Whether the caller has the role `viewer`.
+    pub fn is_viewer(&self) -> bool {
+        matches!(self, Self::User(claims) if claims.role == Role::Viewer)
+    }
+
     /// Rejects a caller whose role does not include the right. Rights within an account are checked again by
     /// [`AdmittedCall::check`].
     fn check_role(&self, right: Right) -> Result<(), Error> {
@@ -59,9 +64,7 @@ impl Caller {
             Self::User(claims) if claims.role.is_of_account() => {
                 claims.user.account() == Some(account)
             }
-            Self::User(claims) => {
-                account.as_str() != SYSTEM_ACCOUNT || claims.role == model::Role::Operator
-            }
+            Self::User(claims) => account.as_str() != SYSTEM_ACCOUNT || claims.role.sees_cluster(),
             Self::Daemon => true,
         }
     }
@@ -268,6 +271,9 @@ impl Gate {
         }
         if caller.access_key().is_some() && !rpc.is_open_to_access_keys() {
             return Err(denied_to_access_key(rpc.name));
+        }
+        if caller.is_viewer() {
+            return rpc.is_open_to_viewers().then_some(()).ok_or_else(denied);
         }
         caller.check_role(if rpc.is_open_to_policies() { Right::Known } else { rpc.right })
     }

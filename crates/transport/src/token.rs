@@ -58,6 +58,12 @@ pub struct Claims {
 }
 
 impl Claims {
+    /// The highest right in a call that the gate has admitted. It admits only the calls that are open to viewers, and
+    /// in those a viewer sees the whole cluster.
+    pub fn admitted_right(&self) -> model::Right {
+        if self.role == Role::Viewer { model::Right::Cluster } else { self.role.reach() }
+    }
+
     /// Whether the token lasts longer than one that is issued `now` with this `lifetime`, both in seconds.
     pub fn outlasts(&self, now: u64, lifetime: u64) -> bool {
         const CLOCK_SKEW: u64 = 60;

@@ -47,7 +47,7 @@ pub enum UserAction {
 Roles: operator (everything), reseller (all accounts), admin (one account), writer (buckets and
 objects of one account), reader (read-only access to one account). A member may do only what
 policies and ACLs grant. The role service is like member, but its Swift token also gives access to
-service accounts.
+service accounts. A viewer sees the cluster's health, activity and space, and no objects.
 
 Examples:
   cairn user create default:alice --role writer
@@ -62,7 +62,7 @@ To create a cluster's first operator, run this on a daemon's machine (adds an S3
     Create {
         #[command(flatten)]
         selector: UserSelector,
-        /// Role: operator, reseller, admin, writer, reader, member or service
+        /// Role: operator, viewer, reseller, admin, writer, reader, member or service
         #[arg(long, value_name = "ROLE")]
         role: model::Role,
         #[command(flatten)]
@@ -103,7 +103,7 @@ Examples:
     Set {
         #[command(flatten)]
         selector: UserSelector,
-        /// Role: operator, reseller, admin, writer, reader, member or service
+        /// Role: operator, viewer, reseller, admin, writer, reader, member or service
         #[arg(long, value_name = "ROLE")]
         role: Option<model::Role>,
         #[command(flatten)]

@@ -41,6 +41,19 @@ struct ErrorMessage<'a> {
     is_stale: bool,
 }
 
+/// Disables the buttons of each form that would change something.
+pub fn read_only(content: &Markup) -> Markup {
+    let mut document = Document::parse(content);
+    for form in forms_in(&document) {
+        if document.tags[form.start()].is("method", "post") {
+            let tags = document.tags[form.start()..form.end()].iter_mut();
+            tags.filter(|tag| tag.name() == "button")
+                .for_each(|tag| tag.set_flag("disabled", true));
+        }
+    }
+    document.into_markup()
+}
+
 /// Makes each form of a page send `page` in the field [`FROM_PAGE`], unless the form names a page itself.
 pub fn link_to_page(content: &Markup, page: &str) -> Markup {
     let mut document = Document::parse(content);

@@ -35,7 +35,7 @@ struct AccessPage {
     /// All users; `None` unless the viewer is an operator.
     users: Option<Vec<UserRow>>,
     next: Option<String>,
-    roles: [(Role, &'static str); 7],
+    roles: [(Role, &'static str); 8],
 }
 
 struct UserRow {
@@ -95,6 +95,7 @@ pub fn rights(role: Role) -> &'static str {
         Role::Reader => "read one account",
         Role::Member => "only what policies and ACLs grant",
         Role::Service => "act as a Swift service",
+        Role::Viewer => "see health, activity and space",
     }
 }
 
@@ -107,7 +108,7 @@ pub fn suspension_label(suspension: Suspension) -> &'static str {
 }
 
 /// The roles with their rights.
-pub fn roles() -> [(Role, &'static str); 7] {
+pub fn roles() -> [(Role, &'static str); 8] {
     Role::ALL.map(|role| (role, rights(role)))
 }
 

@@ -107,6 +107,9 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
 
 /// The label and URL of each backup, newest first.
 async fn backups(request: &UserRequest) -> Result<Vec<(String, String)>> {
+    if !request.may(Right::Cluster) {
+        return Ok(Vec::new());
+    }
     let folder = Folder {
         account: SYSTEM_ACCOUNT.parse()?,
         container: BACKUPS_CONTAINER.parse()?,

@@ -39,9 +39,9 @@ struct LoginPage<'a> {
 #[template(path = "login_link.html")]
 struct LoginLinkPage;
 
-/// Redirects operators to the Health page, and other users to Files.
+/// Redirects operators and viewers to the Health page, and other users to Files.
 pub async fn home(request: &UserRequest) -> HandlerResult {
-    reply::redirect(if request.user.role == Role::Operator { "health" } else { "files" })
+    reply::redirect(if request.user.role.sees_cluster() { "health" } else { "files" })
 }
 
 /// Renders the login form.

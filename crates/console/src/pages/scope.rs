@@ -23,13 +23,19 @@ pub struct ReportScope {
 impl ReportScope {
     /// The request's scope. The metadata nodes decide whether the user may see the account.
     pub fn of(request: &UserRequest, title: &'static str) -> Result<Self> {
-        request.require(Right::Manage)?;
-        let account = if request.may(Right::Cluster) {
+        let sees_cluster = request.user.role.sees_cluster();
+        let account = if sees_cluster {
             request.optional::<AccountName>("account")?
         } else {
+            request.require(Right::Manage)?;
             Some(request.account()?)
         };
         let account_name = account.as_ref().map(|account| name(account.as_str()));
-        Ok(Self { account, title, account_name, may_choose: request.may(Right::Accounts) })
+        Ok(Self {
+            account,
+            title,
+            account_name,
+            may_choose: sees_cluster || request.may(Right::Accounts),
+        })
     }
 }

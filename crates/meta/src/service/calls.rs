@@ -10,7 +10,7 @@ use super::{
         access_keys::restricted_to,
         caller::{denied_items, extensions},
         check::asker,
-        rights::{calling_user, creator, highest_right, is_daemon, right_to_see},
+        rights::{calling_user, creator, highest_right, is_daemon, is_viewer, right_to_see},
         tokens::is_plaintext,
         users::supervised_call,
     },
@@ -212,7 +212,7 @@ calls! {
 
 calls! {
     Services, sites_server::Sites:
-    list_sites: ListSitesRequest => SiteRecord;
+    list_sites: ListSitesRequest => SiteRecord with is_viewer;
     set_remote: SetRemoteRequest => Empty;
     set_account_mirror: SetAccountMirrorRequest => SetAccountMirrorResponse;
     record_account_mirror: SetAccountMirrorRequest => SetAccountMirrorResponse;

@@ -50,11 +50,13 @@ pub enum Role {
     Member,
     /// Like a member; at a gateway, its token also gives other users access to service accounts.
     Service,
+    /// Sees the cluster's health, activity and space. Changes nothing, and reads no object and no secret.
+    Viewer,
 }
 
 impl Role {
     /// Every role, in the order of its wire number (counted from 1).
-    pub const ALL: [Role; 7] = [
+    pub const ALL: [Role; 8] = [
         Self::Operator,
         Self::Reseller,
         Self::Admin,
@@ -62,6 +64,7 @@ impl Role {
         Self::Reader,
         Self::Member,
         Self::Service,
+        Self::Viewer,
     ];
 
     /// The name in commands and JSON.
@@ -74,12 +77,18 @@ impl Role {
             Self::Reader => "reader",
             Self::Member => "member",
             Self::Service => "service",
+            Self::Viewer => "viewer",
         }
     }
 
     /// Whether users with this role belong to one account.
     pub fn is_of_account(self) -> bool {
-        self.reach() < Right::Accounts
+        !matches!(self, Self::Operator | Self::Reseller | Self::Viewer)
+    }
+
+    /// Whether the role shows the health, the activity and the space of the whole cluster.
+    pub fn sees_cluster(self) -> bool {
+        matches!(self, Self::Operator | Self::Viewer)
     }
 
     /// The role's highest right at metadata nodes. It includes all lower rights.
@@ -90,7 +99,7 @@ impl Role {
             Self::Admin => Right::Manage,
             Self::Writer => Right::Write,
             Self::Reader => Right::Read,
-            Self::Member | Self::Service => Right::Known,
+            Self::Member | Self::Service | Self::Viewer => Right::Known,
         }
     }
 }
@@ -399,6 +408,7 @@ mod tests {
             (Role::Reader, [true, false, false, false, false, false]),
             (Role::Member, [false; 6]),
             (Role::Service, [false; 6]),
+            (Role::Viewer, [false; 6]),
         ];
         let rights = [
             Right::Read,

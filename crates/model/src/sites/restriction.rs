@@ -189,7 +189,7 @@ pub fn lower_role(a: Role, b: Role) -> Role {
         Role::Reader => 1,
         Role::Writer => 2,
         Role::Admin => 3,
-        Role::Service | Role::Reseller | Role::Operator => 4,
+        Role::Service | Role::Viewer | Role::Reseller | Role::Operator => 4,
     };
     if rank(b) < rank(a) { b } else { a }
 }

@@ -15,6 +15,7 @@ pub fn role_from(role: v1::Role) -> Option<Role> {
         v1::Role::Reader => Role::Reader,
         v1::Role::Member => Role::Member,
         v1::Role::Service => Role::Service,
+        v1::Role::Viewer => Role::Viewer,
     })
 }
 
@@ -29,6 +30,7 @@ pub fn role_to(role: Option<Role>) -> v1::Role {
         Some(Role::Reader) => v1::Role::Reader,
         Some(Role::Member) => v1::Role::Member,
         Some(Role::Service) => v1::Role::Service,
+        Some(Role::Viewer) => v1::Role::Viewer,
     }
 }
 

@@ -120,6 +120,11 @@ impl S3Caller {
         caller
     }
 
+    /// Whether the caller has the base role `viewer`.
+    pub fn is_viewer(&self) -> bool {
+        self.signer().is_some_and(|signer| signer.role == Role::Viewer)
+    }
+
     /// The caller after a login by password.
     pub fn logged_in(principal: &ParsedPrincipal) -> Self {
         let Ok(caller) = Self::with_shared_policies(principal, None, None, &parse_unshared);

@@ -4,7 +4,7 @@
 //! is logged only once the partition is at its level, which every replica then supports.
 
 use super::{Command, SetSite};
-use model::{Condition, Timeline, level};
+use model::{Condition, Role, Timeline, level};
 
 impl Command {
     /// The lowest feature level of a partition whose log may hold the command, or 0 if the previous release knows it.
@@ -12,6 +12,10 @@ impl Command {
         match self {
             Self::EndLogin(_) | Self::PutShareLink(_) | Self::DeleteShareLink { .. } => {
                 level::ENDED_LOGINS
+            }
+            Self::PutUser(put) if put.role == Some(Role::Viewer) => level::VIEWERS,
+            Self::PutIdentity(put) if put.identity.base_role == Some(Role::Viewer) => {
+                level::VIEWERS
             }
             Self::RemoveEvents { .. } => level::EVENT_BACKLOG,
             Self::FitDefaultPolicy(_) => level::CHOSEN_DEFAULT,

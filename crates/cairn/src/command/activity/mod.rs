@@ -17,7 +17,7 @@ async fn selected_account(
     client: &Client,
 ) -> anyhow::Result<Option<AccountName>> {
     if let Some(account) = &scope.account {
-        if session::is_operator(client) {
+        if session::sees_cluster(client) {
             reject_missing_account(client, account).await?;
         }
         return Ok(Some(account.clone()));

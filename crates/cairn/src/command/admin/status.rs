@@ -86,7 +86,7 @@ pub async fn run(command: StatusCommand, output: Output) -> anyhow::Result<Exit>
 async fn show(access: &ConnectionArgs, output: Output) -> anyhow::Result<Exit> {
     let scope = AccountArgs { access: access.clone(), account: None, cid: false };
     let (client, account) = session::open_with_account(&scope, output).await?;
-    if !session::is_operator(&client) {
+    if !session::sees_cluster(&client) {
         output.show(&AccountStatus::fetch(&client, account).await, AccountStatus::text)?;
         return Ok(Exit::Denied);
     }
@@ -179,7 +179,8 @@ impl AccountStatus {
     }
 
     fn text(&self) -> String {
-        let mut text = line("status", "the store responds; only an operator can check its disks");
+        let mut text =
+            line("status", "the store responds; only an operator or a viewer can check its disks");
         text += &line("account", self.account.as_str());
         text.extend(self.stored.as_ref().map(Stored::line));
         text

@@ -54,14 +54,14 @@ pub async fn run(command: UsageCommand, output: Output) -> anyhow::Result<()> {
     let UsageCommand { access, account, limit, measure } = command;
     let scope = AccountArgs { access, account, cid: false };
     let (client, account) = session::open_with_account(&scope, output).await?;
-    let is_for_cluster = measure || (scope.account.is_none() && session::is_operator(&client));
+    let is_for_cluster = measure || (scope.account.is_none() && session::sees_cluster(&client));
     if !is_for_cluster {
         let usage = client.account_usage(&account, limit).await?;
         return Ok(output.show(&UsageView::new(&client, usage, None).await, UsageView::text)?);
     }
     let cluster = client.cluster();
     let usage = match cluster.usage(limit).await {
-        Err(Error::Denied(mut denial)) if !session::is_operator(&client) => {
+        Err(Error::Denied(mut denial)) if !session::sees_cluster(&client) => {
             denial.message += "; --measure needs an operator: leave it out to see your account";
             return Err(Error::Denied(denial).into());
         }
@@ -134,6 +134,9 @@ impl UsageView {
 async fn count_markers(client: &Client, usage: &UsageReport) -> Vec<BucketMarkers> {
     let mut counter = MarkerCounter::default();
     let mut counted = Vec::new();
+    if client.logged_in_user().is_some_and(|user| user.role == model::Role::Viewer) {
+        return counted;
+    }
     for row in &usage.buckets {
         if let Ok(container) = client.show_container(&row.account, &row.bucket).await
             && let Some(markers) = counter.count(client, &container).await

@@ -138,6 +138,11 @@ pub fn is_operator(client: &Client) -> bool {
     client.logged_in_user().is_none_or(|user| user.role == model::Role::Operator)
 }
 
+/// Whether such a client may see the cluster's health, activity and space.
+pub fn sees_cluster(client: &Client) -> bool {
+    client.logged_in_user().is_none_or(|user| user.role.sees_cluster())
+}
+
 /// The cluster's time, in seconds since 1970. Objects and locks expire by the cluster's clock, and this machine's clock
 /// may be wrong.
 pub async fn now(client: &Client) -> Result<u64, client::Error> {

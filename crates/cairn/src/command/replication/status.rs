@@ -23,7 +23,7 @@ pub async fn list(
     account: &AccountName,
     output: Output,
 ) -> Result<()> {
-    let lists_cluster = scope.account.is_none() && session::is_operator(client);
+    let lists_cluster = scope.account.is_none() && session::sees_cluster(client);
     let all = client.list_replications((!lists_cluster).then_some(account)).await?;
     let sources = all.sources.iter().map(StatusView::of_source);
     let views: Vec<_> = sources.chain(all.replicas.iter().map(StatusView::of_replica)).collect();

@@ -16,7 +16,8 @@ use transport::{AdmittedCall, Caller, denied};
 pub(crate) fn restricted_to<T>(request: &Request<T>) -> Result<Option<UserName>, Error> {
     let admitted = request.extensions().get::<AdmittedCall>().ok_or_else(denied)?;
     match &admitted.caller {
-        _ if admitted.has_right(Right::Cluster) => Ok(None),
+        // The gate lets a viewer only list keys.
+        caller if admitted.has_right(Right::Cluster) || caller.is_viewer() => Ok(None),
         Caller::User(claims) => Ok(Some(claims.user.clone())),
         _ => Err(denied()),
     }

@@ -70,7 +70,7 @@ impl<'a> UserCall<'a> {
             return Ok(None);
         }
         let right = self.call.rpc.right;
-        let reach = self.claims.role.reach();
+        let reach = self.claims.admitted_right();
         // For some calls, no Allow of a policy can replace the base role.
         if self.needs.base_role && reach < right {
             return Err(denied().into());
@@ -168,7 +168,7 @@ impl<'a> UserCall<'a> {
         account: &'a AccountName,
         bucket: &'a BucketView,
     ) -> BucketDecider<'a> {
-        let reach = self.claims.role.reach();
+        let reach = self.claims.admitted_right();
         BucketDecider { node: self.node, user, reach, needs: self.needs, account, bucket }
     }
 

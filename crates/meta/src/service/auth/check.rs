@@ -184,7 +184,8 @@ fn check_service(
         if !is_native {
             return Ok(api_rules::no_request(context.protocol, action));
         }
-        if reach < needed_right {
+        let is_viewer = context.caller.is_viewer();
+        if reach < needed_right && !(is_viewer && api_rules::is_open_to_viewers(action)) {
             return Ok(api_rules::needs_role(needed_right));
         }
         let request =

@@ -108,6 +108,11 @@ pub(crate) fn is_daemon<T>(request: &Request<T>) -> bool {
         .is_some_and(|admitted| matches!(admitted.caller, Caller::Daemon))
 }
 
+/// Whether the caller has the role `viewer`, and so gets no secrets.
+pub(crate) fn is_viewer<T>(request: &Request<T>) -> bool {
+    request.extensions().get::<AdmittedCall>().is_some_and(|admitted| admitted.caller.is_viewer())
+}
+
 /// The highest right of the caller. An access key gets none of the fields that S3 lacks, whatever its user's role.
 pub(crate) fn highest_right<T>(request: &Request<T>) -> Right {
     match request.extensions().get::<AdmittedCall>().map(|admitted| &admitted.caller) {
@@ -115,7 +120,7 @@ pub(crate) fn highest_right<T>(request: &Request<T>) -> Right {
         Some(Caller::User(claims)) if claims.access_key.is_some() => {
             claims.role.reach().min(Right::Write)
         }
-        Some(Caller::User(claims)) => claims.role.reach(),
+        Some(Caller::User(claims)) => claims.admitted_right(),
         Some(Caller::Anonymous) | None => Right::Anyone,
     }
 }
@@ -146,7 +151,7 @@ pub(crate) fn creator<T>(request: &Request<T>) -> Option<Creator> {
 /// The right that decides which properties the caller sees. A policy can hide the grants from an admin.
 pub(crate) fn right_to_see<T>(request: &Request<T>) -> Right {
     match request.extensions().get::<AuthorizedUser>() {
-        Some(user) if !user.sees_grants => Right::Known,
+        Some(user) if !user.sees_grants || is_viewer(request) => Right::Known,
         _ => highest_right(request),
     }
 }

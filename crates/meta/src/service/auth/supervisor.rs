@@ -126,7 +126,7 @@ impl NodeSupervisor {
         if call.rpc.right == Right::Known {
             return Ok(());
         }
-        if claims.role.reach() < Right::Cluster {
+        if !claims.role.sees_cluster() {
             self.cache.confirm(&self.node, self.node.directory(), MAX_AGE).await?;
         }
         let resolved = self.cache.resolve(&self.node, claims, call.origin.session.as_ref())?;

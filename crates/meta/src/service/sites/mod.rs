@@ -70,6 +70,7 @@ impl Services {
     pub(crate) async fn list_sites(
         &self,
         message: v1::ListSitesRequest,
+        is_viewer: bool,
     ) -> Result<v1::SiteRecord, RequestError> {
         let invalid = || Error::invalid("the account's number is invalid");
         let number = match message.account_number {
@@ -77,7 +78,11 @@ impl Services {
             None => None,
         };
         let view = self.node.directory().linearizable_view().await?;
-        respond(&read::sites(&*view, number)?)
+        let mut sites = read::sites(&*view, number)?;
+        if is_viewer {
+            sites.remotes.iter_mut().for_each(|remote| remote.secret.0.clear());
+        }
+        respond(&sites)
     }
 
     pub(crate) async fn set_remote(

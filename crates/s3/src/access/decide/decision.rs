@@ -186,6 +186,9 @@ impl<'r> Evaluator<'r> {
         if let Some(defect) = signer.defect {
             return Err(Denial::Rule(defect));
         }
+        if caller.is_viewer() && !self.is_open_to_viewers() {
+            return Err(Denial::Rule("a viewer only sees health, activity and space"));
+        }
         if let Some(requester) = &signer.requester {
             self.requester(requester)?;
         }
@@ -206,6 +209,16 @@ impl<'r> Evaluator<'r> {
             }
         }
         Ok(allowance)
+    }
+
+    /// No policy or ACL adds to this. The metadata nodes choose among the `cairn:` actions.
+    fn is_open_to_viewers(&self) -> bool {
+        use model::{Action, Protocol, action::Service};
+        let action = self.request.action();
+        let lists_names = matches!(action, Action::ListAllMyBuckets | Action::IamListAccessKeys);
+        let is_native =
+            matches!(self.request.context().protocol, Protocol::Native | Protocol::Console);
+        is_native && (lists_names || action.is_of(Service::Cairn))
     }
 
     /// Fails if a policy of the user who assumed the role denies the request. The request counts as that user's own, so

@@ -44,7 +44,8 @@ const NO_RIGHT: Denial<'_> = Denial::Rule("neither the base role nor a policy al
 ///
 /// Outside S3, the [`ApiGrant`] replaces the base role and step 4, and an Allow counts only in the caller's account.
 ///
-/// A `cairn:` action is allowed unless a policy denies it, or the [`ApiGrant`] is withheld.
+/// A `cairn:` action is allowed unless a policy denies it, or the [`ApiGrant`] is withheld. A viewer may only list
+/// buckets.
 ///
 /// For a caller who [follows MinIO's rules](follows_minio), step 3 ignores the Allow for everybody, and a few actions
 /// need the Allow of another action.
@@ -71,7 +72,7 @@ pub fn find_deny<'a>(
 
 /// Whether any policy takes part in the decision.
 pub fn has_policies(context: &ConditionContext<'_>, settings: &BucketSettings) -> bool {
-    context.caller.has_policies() || settings.policy.is_some()
+    context.caller.has_policies() || context.caller.is_viewer() || settings.policy.is_some()
 }
 
 /// Whether the decision can depend on the tags of an existing object.
@@ -120,7 +121,7 @@ fn unless_denied<'a>(request: &AccessRequest<'a>, settings: &BucketSettings) -> 
 }
 
 fn outcome<'a>(request: &AccessRequest<'a>, settings: &BucketSettings) -> Outcome<'a> {
-    if request.action.is_of(Service::Cairn) {
+    if request.action.is_of(Service::Cairn) || request.context.caller.is_viewer() {
         return unless_denied(request, settings);
     }
     let Some(substitute) = minio::substitute(request, settings) else {

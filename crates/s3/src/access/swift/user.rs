@@ -32,6 +32,7 @@ pub fn keystone_roles(role: Role) -> &'static [&'static str] {
         Role::Reader => &["reader"],
         Role::Member => &["member"],
         Role::Service => &["service"],
+        Role::Viewer => &[],
     }
 }
 
@@ -138,7 +139,7 @@ pub fn decide(
     let owner = service_owner.unwrap_or(request.account.as_str());
     let groups = user.map(AuthenticatedUser::groups).unwrap_or_default();
     if let Some(user) = user {
-        if owner == SYSTEM_ACCOUNT && user.role != Role::Operator {
+        if user.role == Role::Viewer || (owner == SYSTEM_ACCOUNT && user.role != Role::Operator) {
             return AccessDecision::Denied;
         }
         if user.is_reseller() {

@@ -23,6 +23,11 @@ pub(super) fn cluster_right(action: Action) -> Right {
     }
 }
 
+/// Whether an RPC with this action is open to viewers.
+pub(super) fn is_open_to_viewers(action: Action) -> bool {
+    Rpc::all().any(|rpc| rpc.action == action && rpc.is_open_to_viewers())
+}
+
 /// The denial of an action that the protocol does not offer.
 pub(super) fn no_request(protocol: Protocol, action: Action) -> v1::CheckAccessResponse {
     denied_because(&format!(
