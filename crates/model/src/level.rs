@@ -48,3 +48,6 @@ pub const RENAMES: u32 = 15;
 
 /// The feature level from which a user or an IAM role can be a viewer.
 pub const VIEWERS: u32 = 15;
+
+/// The feature level from which an access key can be made for the admin API.
+pub const ADMIN_KEYS: u32 = 15;

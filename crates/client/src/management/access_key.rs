@@ -67,15 +67,28 @@ impl AccessKeys {
         policy: Option<String>,
         expires: Option<u64>,
     ) -> Result<AccessKey, Error> {
+        let key = AccessKey { expires, ..AccessKey::new(id.clone(), user.clone(), policy) };
+        self.create_as(key, secret).await
+    }
+
+    /// Creates a key with the ID, the user, the policy, the expiry and the two flags of `key`.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn create_as(&self, key: AccessKey, secret: &SecretKey) -> Result<AccessKey, Error> {
         let request = v1::CreateAccessKeyRequest {
             request_id: self.metadata.request_id(),
-            id: id.to_string(),
-            user: user.to_string(),
+            id: key.id.to_string(),
+            user: key.user.to_string(),
             secret: secret.reveal().to_owned(),
-            policy,
-            expires,
+            policy: key.policy,
+            expires: key.expires,
+            is_admin: key.is_admin,
+            as_user: key.is_created_by_user,
         };
-        let key = call!(self.metadata, DIRECTORY, Write, KeysClient::create_access_key, request);
+        // An older node would make an ordinary key.
+        let needed = if key.is_admin { level::ADMIN_KEYS } else { 0 };
+        let key =
+            call!(self.metadata, DIRECTORY, Write, KeysClient::create_access_key, request, needed);
         Ok(key.await?.try_into()?)
     }
 

@@ -43,6 +43,8 @@ pub struct AccessKey {
     pub expires: Option<u64>,
     /// Whether the key's user created it, and so chose its ID. False for keys from before feature level 13.
     pub is_created_by_user: bool,
+    /// Whether the key was made for the admin API, which no other key reaches.
+    pub is_admin: bool,
     /// The last recorded use, in seconds since 1970. The true last use may be an hour later. `None` does not prove that
     /// the key is unused: earlier releases record nothing.
     pub last_used: Option<u64>,
@@ -59,6 +61,7 @@ impl AccessKey {
             policy,
             expires: None,
             is_created_by_user: false,
+            is_admin: false,
             last_used: None,
         }
     }

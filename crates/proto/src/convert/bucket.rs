@@ -32,5 +32,5 @@ pub(super) fn documents_to(documents: Documents) -> Vec<v1::DocumentRevision> {
 convert!(Claim <=> v1::Claim { account, time });
 
 convert!(AccessKey <=> v1::AccessKey {
-    id, user, created, enabled, policy, expires, is_created_by_user, last_used,
+    id, user, created, enabled, policy, expires, is_created_by_user, is_admin, last_used,
 });

@@ -47,6 +47,15 @@ pub enum PutAccessKey {
         /// The new secret key, encrypted under the master key.
         secret: Sealed,
     },
+    /// Creates a key for the admin API (feature level 15).
+    Admin {
+        id: AccessKeyId,
+        user: UserName,
+        /// Its secret key, encrypted under the master key.
+        secret: Sealed,
+        /// Whether its user creates it, as with `Own`.
+        is_own: bool,
+    },
 }
 
 /// The access key that a command addresses.

@@ -3,7 +3,7 @@
 //! A replica halts on an unknown command in the log. So a command, a variant or a field that the previous release lacks
 //! is logged only once the partition is at its level, which every replica then supports.
 
-use super::{Command, SetSite};
+use super::{Command, PutAccessKey, PutExpiringKey, SetSite};
 use model::{Condition, Role, Timeline, level};
 
 impl Command {
@@ -16,6 +16,10 @@ impl Command {
             Self::PutUser(put) if put.role == Some(Role::Viewer) => level::VIEWERS,
             Self::PutIdentity(put) if put.identity.base_role == Some(Role::Viewer) => {
                 level::VIEWERS
+            }
+            Self::PutAccessKey(PutAccessKey::Admin { .. })
+            | Self::PutExpiringKey(PutExpiringKey { put: PutAccessKey::Admin { .. }, .. }) => {
+                level::ADMIN_KEYS
             }
             Self::RemoveEvents { .. } => level::EVENT_BACKLOG,
             Self::FitDefaultPolicy(_) => level::CHOSEN_DEFAULT,

@@ -245,6 +245,7 @@ fn account_of_new_secret(put: &PutAccessKey) -> Option<&AccountName> {
     match put {
         PutAccessKey::New { user, .. }
         | PutAccessKey::Own { user, .. }
+        | PutAccessKey::Admin { user, .. }
         | PutAccessKey::Secret { user, .. } => user.account(),
         PutAccessKey::Existing { .. } => None,
     }

@@ -40,6 +40,7 @@ pub fn find_access_key(
         policy: record.policy,
         expires: record.expiry.map(|expiry| expiry.at),
         is_created_by_user: record.is_created_by_user,
+        is_admin: record.is_admin,
         last_used: last_use.map(|last_use| last_use.seconds),
     };
     Ok(Some((key, record.secret)))

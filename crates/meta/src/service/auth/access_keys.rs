@@ -42,15 +42,21 @@ impl Services {
     ) -> Result<v1::AccessKey, RequestError> {
         let restricted_to = restricted_to?;
         // A user who creates their own key may change its policy later.
-        let is_own = restricted_to.is_some();
+        let is_own = restricted_to.is_some() || message.as_user;
         let id = message.id.parse()?;
         let user = parse_permitted_user(&message.user, restricted_to)?;
         let secret = message.secret.parse()?;
         self.reject_password(&user, &secret).await?;
         let policy = message.policy;
+        if message.is_admin && policy.is_some() {
+            let text = "an admin key cannot have a policy: restrict its user instead";
+            return Err(Error::invalid(text).into());
+        }
         let master = self.master_key().await?;
         let secret = master.seal_secret(self.node.seams.random_bytes(), &id, &user, &secret);
-        let put = if is_own {
+        let put = if message.is_admin {
+            PutAccessKey::Admin { id, user, secret, is_own }
+        } else if is_own {
             PutAccessKey::Own { id, user, secret, policy: policy.clone() }
         } else {
             PutAccessKey::New { id, user, secret, policy: policy.clone() }
@@ -69,6 +75,7 @@ impl Services {
                 policy,
                 expires,
                 is_created_by_user: is_own,
+                is_admin: message.is_admin,
                 last_used: None,
             }),
             other => Err(unexpected_result(other)),

@@ -31,6 +31,7 @@ pub(super) fn describe(node: &Node, request: &dyn Any, headers: &MetadataMap) ->
         PutIdentityRequest => changes.add_for_identity(node, m)?,
         PutKmsKeyRequest => changes.add_for_kms_key(node, m)?,
         CreateAccessKeyRequest => {
+            changes.add_if(m.is_admin, "admin");
             changes.add_if(m.expires.is_some(), &describe::expiry(m.expires));
             if let Some(policy) = &m.policy {
                 changes.add(format!("policy {}", describe::policy(policy)));

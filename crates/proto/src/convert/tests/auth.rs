@@ -58,6 +58,7 @@ fn access_keys_round_trip() {
         policy: Some("policy".into()),
         expires: Some(2),
         is_created_by_user: true,
+        is_admin: true,
         last_used: Some(3),
     };
     round_trip::<AccessKey, _>(key);

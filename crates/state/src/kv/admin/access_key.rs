@@ -24,6 +24,9 @@ pub(crate) struct AccessKeyRecord {
     /// Added in format 3.
     #[serde(skip)]
     pub(crate) is_created_by_user: bool,
+    /// Added to format 3 at feature level 15.
+    #[serde(skip)]
+    pub(crate) is_admin: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,7 +38,7 @@ pub(crate) struct KeyExpiry {
 }
 
 /// The end of format 3.
-type KeyExtension = (UserRestrictions, Option<KeyExpiry>, bool, Option<Reserved>);
+type KeyExtension = (UserRestrictions, Option<KeyExpiry>, bool, added::AddedField<bool>);
 
 /// The last recorded use of a key. A record of its own, so that a use changes nothing that mirrors compare.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -86,10 +89,11 @@ impl Record for AccessKeyRecord {
     const FORMAT: u8 = 3;
 
     fn encode(&self) -> codec::Encoded {
-        if self.expiry.is_none() && !self.is_created_by_user {
+        if self.expiry.is_none() && !self.is_created_by_user && !self.is_admin {
             return added::encode(self, self.by_user);
         }
-        let extension: KeyExtension = (self.by_user, self.expiry, self.is_created_by_user, None);
+        let extension: KeyExtension =
+            (self.by_user, self.expiry, self.is_created_by_user, added::AddedField(self.is_admin));
         codec::in_format(3, &(self, extension))
     }
 
@@ -98,7 +102,8 @@ impl Record for AccessKeyRecord {
             return added::read_rest(&mut self.by_user, format, bytes);
         }
         let (extension, rest) = postcard::take_from_bytes::<KeyExtension>(bytes)?;
-        (self.by_user, self.expiry, self.is_created_by_user, _) = extension;
+        (self.by_user, self.expiry, self.is_created_by_user, added::AddedField(self.is_admin)) =
+            extension;
         Ok(rest)
     }
 }

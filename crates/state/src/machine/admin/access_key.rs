@@ -59,10 +59,13 @@ pub(crate) fn put(
 ) -> Result<CommandResponse, ApplyError> {
     match command.clone() {
         PutAccessKey::New { id, user, secret, policy } => {
-            create(cx, &id, user, secret, policy, KeyActor::Operator)
+            create(cx, &id, user, secret, KeyScope::S3(policy), KeyActor::Operator)
         }
         PutAccessKey::Own { id, user, secret, policy } => {
-            create(cx, &id, user, secret, policy, KeyActor::User)
+            create(cx, &id, user, secret, KeyScope::S3(policy), KeyActor::User)
+        }
+        PutAccessKey::Admin { id, user, secret, is_own } => {
+            create(cx, &id, user, secret, KeyScope::Admin, creator(is_own))
         }
         PutAccessKey::Secret { id, user, secret } => {
             let key = AccessKeyRef { id, acting_user: Some(user) };
@@ -88,14 +91,29 @@ pub(crate) fn put(
     }
 }
 
+/// What a new key is for.
+enum KeyScope {
+    /// With the key's policy.
+    S3(Option<String>),
+    Admin,
+}
+
+fn creator(is_own: bool) -> KeyActor {
+    if is_own { KeyActor::User } else { KeyActor::Operator }
+}
+
 fn create(
     cx: &mut ApplyContext,
     id: &AccessKeyId,
     user: UserName,
     secret: Sealed,
-    policy: Option<String>,
+    scope: KeyScope,
     actor: KeyActor,
 ) -> Result<CommandResponse, ApplyError> {
+    let (policy, is_admin) = match scope {
+        KeyScope::S3(policy) => (policy, false),
+        KeyScope::Admin => (None, true),
+    };
     check_new(cx, id, &user)?;
     kv::put(&mut cx.txn, access_key::index_key(&user, id), &IndexEntry)?;
     deleted_key::reuse(cx, id, &user, actor)?;
@@ -110,6 +128,7 @@ fn create(
         by_user,
         expiry: None,
         is_created_by_user: is_by_user && cx.features().reserves_key_ids(),
+        is_admin,
     };
     save(cx, id, &record, StorageLimit::Enforced)
 }
@@ -196,6 +215,7 @@ pub(crate) fn put_expiring(
             set_expiry(cx, id, expires, KeyActor::Operator)?;
         }
         PutAccessKey::Own { id, .. } => set_expiry(cx, id, expires, KeyActor::User)?,
+        PutAccessKey::Admin { id, is_own, .. } => set_expiry(cx, id, expires, creator(*is_own))?,
         PutAccessKey::Existing { key, .. } => set_expiry(cx, &key.id, expires, actor(key))?,
     }
     Ok(response)

@@ -78,6 +78,7 @@ impl Target {
         let put_key = |put: &PutAccessKey| match put {
             PutAccessKey::New { id, user, .. }
             | PutAccessKey::Own { id, user, .. }
+            | PutAccessKey::Admin { id, user, .. }
             | PutAccessKey::Secret { id, user, .. } => Ok(Self::of_key(user, id)),
             PutAccessKey::Existing { key, .. } => Self::of_stored_key(cx, &key.id),
         };
