@@ -106,6 +106,13 @@ def test_every_failure_is_named_across_rounds(main, bucket, browser):
     assert "Not moved: 130 objects" in outcome.page
 
 
+def test_a_rename_continues_into_the_folder_that_its_first_round_has_made(main, bucket, browser):
+    too_long = [f"d/{number:03}" + "x" * 900 for number in range(130)]
+    fill(main, bucket, "d/!first", *too_long, "d/last")
+    outcome = run_rounds(browser, "rename", select("d/"), to_name="y" * 200)
+    assert (outcome.status, outcome.done) == (200, 2) and outcome.rounds > 1
+
+
 def test_no_object_moves_onto_a_source_or_twice(main, bucket, browser):
     names = ["a/b/b/c/1", "a/b/c/1", "a/b/c/2", "x/1"]
     fill(main, bucket, *names)

@@ -199,15 +199,16 @@ async fn run(
         if_exists: IfExists::parse(request.text("taken")).at("taken")?,
         is_single_object,
     };
-    if selection.is_at_start() {
+    let back = selection.folder.link("folder", &[]);
+    let mut round = Round::begin(request, selection)?;
+    // A later round finds the targets of the earlier ones.
+    if round.selection.is_at_start() {
         let bucket = request.client().container(&target.account, &target.name);
         transfer.names.check_clashes(&bucket, transfer.is_move).await.at(field)?;
         if operation == Operation::Rename && transfer.if_exists == IfExists::Fail {
             transfer.names.check_no_merge(&bucket).await.at(field)?;
         }
     }
-    let back = selection.folder.link("folder", &[]);
-    let mut round = Round::begin(request, selection)?;
     while round.continues() {
         let result = Box::pin(transfer.step(&mut round)).await;
         round.end_batch(result)?;
