@@ -29,6 +29,8 @@ pub mod level;
 mod maintenance;
 mod name;
 mod policy;
+#[cfg(feature = "schema")]
+mod schema;
 pub mod sites;
 pub mod text;
 mod trace;

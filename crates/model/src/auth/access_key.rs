@@ -101,6 +101,13 @@ impl AccessKeyId {
         Self(format!("CK{}", encode_random(&random, b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567")).into())
     }
 
+    /// Whether the ID has the form that [`Self::generate`] gives it.
+    #[doc(hidden)]
+    pub fn is_generated(&self) -> bool {
+        let is_digit = |byte: u8| matches!(byte, b'A'..=b'Z' | b'2'..=b'7');
+        self.0.len() == 20 && self.0.starts_with("CK") && self.0.bytes().all(is_digit)
+    }
+
     /// The id.
     pub fn as_str(&self) -> &str {
         &self.0

@@ -9,6 +9,7 @@ pub const MAX_USAGE_ROWS: u32 = 10_000;
 
 /// What clients have stored, without redundancy. Sums saturate.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Sizes {
     /// The number of objects that have a current version.
@@ -62,6 +63,7 @@ impl AddAssign for Sizes {
 
 /// The sizes and the quota of a bucket.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct BucketUsage {
     /// The account that owns the bucket.
@@ -96,6 +98,7 @@ impl BucketUsage {
 
 /// The sizes and the quota of an account.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct AccountUsage {
     /// The account's name.
@@ -136,6 +139,7 @@ fn finite(limit: u64) -> Option<u64> {
 
 /// The largest accounts and buckets of a cluster, or the largest buckets of one account.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct UsageReport {
     /// The sum of all buckets, listed or not.
