@@ -7062,6 +7062,7 @@ pub enum Role {
     /// Has only the rights that policies and ACLs grant.
     Member = 6,
     Service = 7,
+    Viewer = 8,
 }
 impl Role {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -7078,6 +7079,7 @@ impl Role {
             Self::Reader => "ROLE_READER",
             Self::Member => "ROLE_MEMBER",
             Self::Service => "ROLE_SERVICE",
+            Self::Viewer => "ROLE_VIEWER",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -7091,6 +7093,7 @@ impl Role {
             "ROLE_READER" => Some(Self::Reader),
             "ROLE_MEMBER" => Some(Self::Member),
             "ROLE_SERVICE" => Some(Self::Service),
+            "ROLE_VIEWER" => Some(Self::Viewer),
             _ => None,
         }
     }
@@ -7429,6 +7432,9 @@ pub struct AccessKey {
     /// The last recorded use, in seconds since 1970. The true last use may be an hour later.
     #[prost(uint64, optional, tag = "8")]
     pub last_used: ::core::option::Option<u64>,
+    /// Whether the key reaches the admin API.
+    #[prost(bool, tag = "9")]
+    pub is_admin: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 #[prost(skip_debug)]
@@ -7446,6 +7452,12 @@ pub struct CreateAccessKeyRequest {
     /// Seconds since 1970.
     #[prost(uint64, optional, tag = "6")]
     pub expires: ::core::option::Option<u64>,
+    /// Makes a key for the admin API, which has no policy. From feature level 15.
+    #[prost(bool, tag = "7")]
+    pub is_admin: bool,
+    /// Creates the key as its user would, so that its restrictions are not an operator's.
+    #[prost(bool, tag = "8")]
+    pub as_user: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct UpdateAccessKeyRequest {

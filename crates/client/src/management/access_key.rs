@@ -85,11 +85,15 @@ impl AccessKeys {
             is_admin: key.is_admin,
             as_user: key.is_created_by_user,
         };
-        // An older node would make an ordinary key.
-        let needed = if key.is_admin { level::ADMIN_KEYS } else { 0 };
-        let key =
-            call!(self.metadata, DIRECTORY, Write, KeysClient::create_access_key, request, needed);
-        Ok(key.await?.try_into()?)
+        let created =
+            call!(self.metadata, DIRECTORY, Write, KeysClient::create_access_key, request);
+        let created = AccessKey::try_from(created.await?)?;
+        // A node of 0.5 ignores the flag.
+        if key.is_admin && !created.is_admin {
+            self.delete(&created.id).await?;
+            return Err(Error::invalid("an admin key needs release 0.6: finish the upgrade"));
+        }
+        Ok(created)
     }
 
     /// Lists the keys of one user, or all keys visible to the caller, sorted by user and ID.

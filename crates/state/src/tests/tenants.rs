@@ -98,6 +98,32 @@ fn one_operator_always_remains_who_can_log_in() {
 }
 
 #[test]
+fn an_admin_key_needs_its_level_and_stays_one_until_it_is_deleted() {
+    let mut partition = new_partition();
+    let (id, user) = ("KEY".parse().unwrap(), "a:u".parse().unwrap());
+    let put = PutAccessKey::Admin { id, user, secret: Sealed(vec![1]), is_own: false };
+    let expiring = Command::PutExpiringKey(PutExpiringKey { put: put.clone(), expires: Some(50) });
+    assert_eq!(
+        [&Command::PutAccessKey(put), &expiring].map(Command::level),
+        [model::level::ADMIN_KEYS; 2]
+    );
+    let steps = [
+        (vec![expiring, set_expiry("KEY", None, None)], true),
+        (
+            vec![Command::DeleteAccessKey(key_ref("KEY", None)), create_key("KEY", "a:u", None)],
+            false,
+        ),
+    ];
+    for (commands, is_admin) in steps {
+        for command in commands {
+            partition.apply_ok(command);
+        }
+        let found = read::find_access_key(&partition.memory, &"KEY".parse().unwrap()).unwrap();
+        assert_eq!(found.unwrap().0.is_admin, is_admin);
+    }
+}
+
+#[test]
 fn a_user_only_shortens_the_expiry_of_an_operator() {
     let mut partition = new_partition();
     let user = Some("a:u");
