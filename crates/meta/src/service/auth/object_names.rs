@@ -98,7 +98,7 @@ async fn read_settings(
 fn may_list(user: &AuthorizedUser, settings: &SettingsById, record: &RequestRecord) -> bool {
     // The request ended before its bucket was found, so no policy can be evaluated.
     if record.account.is_empty() {
-        return !user.resolved.caller.has_policies();
+        return !user.resolved.caller.has_policies() && !user.resolved.caller.is_viewer();
     }
     let Some((account, bucket)) = bucket_of(record) else { return false };
     let Some(settings) = settings.get(&ContainerId::of(&account, &bucket)) else { return false };
