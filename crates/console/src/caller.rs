@@ -2,10 +2,7 @@
 //! single sign-on.
 
 use client::{UserName, admin::Role};
-use gateway::{
-    Gateway,
-    objects::{error::Error, shared::access_key::CachedAccessKey},
-};
+use gateway::{Gateway, objects::error::Error};
 use model::{IdentityKind, IdentityName, Session};
 use s3::access::S3Caller;
 
@@ -81,15 +78,6 @@ async fn identify_user(
         return Ok(caller);
     }
     let Some(id) = &session.parent_key else { return Ok(None) };
-    let operator = gateway.access_key(id).await?.and_then(|key| operator_of(gateway, &key));
+    let operator = gateway.access_key(id).await?.and_then(|key| gateway.operator_of(&key));
     Ok(caller.filter(|_| operator.as_ref() == Some(name)))
-}
-
-/// The operator as whom a key enters the console, with `console_key_is_operator`. The secret must be the configured one,
-/// and an operator could lift any restriction of the key.
-pub fn operator_of(gateway: &Gateway, key: &CachedAccessKey) -> Option<UserName> {
-    let pair = gateway.config.operator_pair.as_ref()?.lock().clone();
-    let is_pair = key.details.id == pair.access_key && key.has_secret(&pair.secret);
-    let is_restricted = key.details.policy.is_some() || key.details.expires.is_some();
-    (is_pair && !is_restricted).then_some(pair.operator)
 }

@@ -20,6 +20,8 @@ pub struct IamAccess<'a> {
     pub(super) context: ConditionContext<'a>,
     pub(super) account: &'a AccountName,
     pub(super) client: Client,
+    /// Whether the caller needs no Allow although it is no operator, like MinIO's root user.
+    pub(super) is_root: bool,
 }
 
 /// Maps an error of the store to IAM's codes.
@@ -48,7 +50,7 @@ impl<'a> IamAccess<'a> {
         account: &'a AccountName,
     ) -> Self {
         let client = ClusterAccess::of_gateway(gateway).client().clone();
-        Self { gateway, context, account, client }
+        Self { gateway, context, account, client, is_root: false }
     }
 
     /// The caller's base role.
@@ -86,7 +88,7 @@ impl<'a> IamAccess<'a> {
             action,
             account: Some(self.account),
             resource: resource.as_deref().unwrap_or("*"),
-            granted: self.is_operator(),
+            granted: self.is_operator() || self.is_root,
         })
     }
 

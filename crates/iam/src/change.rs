@@ -162,12 +162,7 @@ impl IamAccess<'_> {
             }
             None => (identity.base_role, false),
         };
-        // Otherwise the caller could create the same name again, without those settings.
-        if (has_base_role(base_role) || !identity.limits.is_empty()) && !self.is_operator() {
-            return Err(denied(
-                "only an operator can delete a user or role that has a base role or limits",
-            ));
-        }
+        self.check_deletable(identity, base_role)?;
         let prior_steps = [
             (has_keys, "delete its access keys"),
             (identity.login_profile.is_some(), "delete its login profile"),
@@ -181,6 +176,20 @@ impl IamAccess<'_> {
                 .into());
         }
         self.written(self.client.iam().delete(&identity.name, Some(identity.revision)).await)
+    }
+
+    pub(super) fn check_deletable(
+        &self,
+        identity: &Identity,
+        base_role: Option<Role>,
+    ) -> Result<()> {
+        // Otherwise the caller could create the same name again, without those settings.
+        if (has_base_role(base_role) || !identity.limits.is_empty()) && !self.is_operator() {
+            return Err(denied(
+                "only an operator can delete a user or role that has a base role or limits",
+            ));
+        }
+        Ok(())
     }
 
     /// Stores a change, unless the record has changed since `before` was read.

@@ -19,15 +19,14 @@ fn includes(own: Role, other: Role) -> bool {
 }
 
 impl IamAccess<'_> {
-    /// Authorizes and makes a change, and writes the response. Returns the ID of a new access key.
-    pub(super) async fn change_credentials(
+    /// Authorizes a change of a user's credentials, and returns the user. `gives_credential` says that the caller would
+    /// learn or choose a secret.
+    pub(super) async fn credentials_of(
         &self,
         action: Action,
         target: &Reference,
-        change: &CredentialChange,
-        xml: &mut XmlWriter,
-    ) -> Result<Option<AccessKeyId>> {
-        use CredentialChange::*;
+        gives_credential: bool,
+    ) -> Result<(Identity, UserName)> {
         let identity = self.target(action, target).await?;
         let user = identity.name.user_name().ok_or_else(|| no_such("user", &target.name))?;
         let role = self.client.users().show(&user).await.map_err(store_error)?.role;
@@ -40,12 +39,26 @@ impl IamAccess<'_> {
         if Box::pin(self.has_limits()).await? {
             return Err(limited());
         }
-        let gives_credential = matches!(change, CreateKey | CreatePassword(_) | UpdatePassword(_));
         if gives_credential && Box::pin(self.has_expiring_key()).await? {
             return Err(denied(
                 "an access key that expires cannot create credentials that would outlast it",
             ));
         }
+        Ok((identity, user))
+    }
+
+    /// Authorizes and makes a change, and writes the response. Returns the ID of a new access key.
+    pub(super) async fn change_credentials(
+        &self,
+        action: Action,
+        target: &Reference,
+        change: &CredentialChange,
+        xml: &mut XmlWriter,
+    ) -> Result<Option<AccessKeyId>> {
+        use CredentialChange::*;
+        let gives_credential = matches!(change, CreateKey | CreatePassword(_) | UpdatePassword(_));
+        let (identity, user) =
+            Box::pin(self.credentials_of(action, target, gives_credential)).await?;
         let (keys, env) = (self.client.access_keys(), &self.gateway.env);
         match change {
             CreateKey => {

@@ -3,11 +3,13 @@
 //! - `serve` authenticates a `call`, and passes it to STS or to `respond`.
 //! - `access` authorizes the caller and finds identities; `change` and `credentials` write. The console uses them too.
 //! - `sts` issues temporary keys.
+//! - `minio` translates the calls of `mc admin`.
 
 pub mod access;
 mod call;
 mod change;
 mod credentials;
+pub mod minio;
 mod names;
 mod respond;
 mod serve;

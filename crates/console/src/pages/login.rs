@@ -1,7 +1,6 @@
 //! Logging in with a single-use login URL, with a name and password, or with the declared access key.
 
 use crate::{
-    caller::operator_of,
     failure::{self, ConsoleError},
     links::{AFTER_LOGIN, link, local_link},
     navigation::Section,
@@ -189,7 +188,7 @@ async fn operator_of_key(
     key: &CachedAccessKey,
 ) -> failure::Result<Option<Arc<ParsedPrincipal>>> {
     let gateway = &request.gateway;
-    let Some(name) = operator_of(gateway, key) else { return Ok(None) };
+    let Some(name) = gateway.operator_of(key) else { return Ok(None) };
     let operator = gateway.principal_uncached(&IdentityName::of_user(&name)).await?;
     let operator = operator.filter(|operator| {
         operator.identity.suspension.is_none() && operator.base_role == Role::Operator

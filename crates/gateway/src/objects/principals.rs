@@ -90,6 +90,15 @@ impl Gateway {
         Ok(self.set_sender(caller, principal))
     }
 
+    /// The operator as whom a key enters the console, with `console_key_is_operator`. The secret must be the configured one,
+    /// and an operator could lift any restriction of the key.
+    pub fn operator_of(&self, key: &CachedAccessKey) -> Option<model::UserName> {
+        let pair = self.config.operator_pair.as_ref()?.lock().clone();
+        let is_pair = key.details.id == pair.access_key && key.has_secret(&pair.secret);
+        let is_restricted = key.details.policy.is_some() || key.details.expires.is_some();
+        (is_pair && !is_restricted).then_some(pair.operator)
+    }
+
     /// Evicts the users, keys and principals of an account, or of all. A group or policy can affect any number of them.
     pub fn invalidate_identities(&self, account: Option<&AccountName>) {
         self.caches.access_keys.clear(account);

@@ -1,6 +1,7 @@
 //! Authenticates a request by its signature.
 
-use crate::{objects::gateway::Gateway, s3::error::Result};
+use crate::{http::body::RequestPayload, objects::gateway::Gateway, s3::error::Result};
+use bytes::Bytes;
 use client::ContainerName;
 use http::request::Parts;
 use replication::account::SITE_HEADER;
@@ -32,6 +33,26 @@ pub async fn authenticate(
         signature => verify(gateway, signature, route.bucket.as_ref()).await?,
     };
     Ok((caller, BodyFraming::of(&head.headers, chain)?))
+}
+
+/// Reads the body of a call of an admin API, verifies the signature over it, and counts the call against the signer's
+/// limits.
+pub async fn read_signed(
+    gateway: &Gateway,
+    head: &mut Parts,
+    mut payload: RequestPayload,
+    max_bytes: usize,
+) -> Result<(S3Caller, Bytes)> {
+    gateway.check_level().await?;
+    if !head.headers.contains_key(http::header::AUTHORIZATION) {
+        return Err(s3::Error::denied("the call must be signed with an access key").into());
+    }
+    gateway.reserve(None, payload.length().unwrap_or(u64::MAX).min(max_bytes as u64)).await?;
+    let body = payload.collect(max_bytes).await?;
+    let signature = signature::read_form(head, &body, "s3", gateway.env.now_seconds());
+    let (caller, _) = verify(gateway, signature.map_err(count_rejection)?, None).await?;
+    gateway.admit()?;
+    Ok((caller, body))
 }
 
 /// Verifies the signature of the other site of an account mirror. Strangers do not learn which accounts have one.

@@ -25,6 +25,16 @@ pub fn xml(document: String) -> Response<Body> {
     response
 }
 
+/// A response of an admin API. It may contain a secret, so nobody may cache it.
+pub fn json(status: StatusCode, document: impl Into<bytes::Bytes>) -> Response<Body> {
+    let mut response = Response::new(full_body(document.into()));
+    *response.status_mut() = status;
+    let headers = response.headers_mut();
+    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    response
+}
+
 /// Adds headers to a response.
 pub fn with_headers(mut response: Response<Body>, mut headers: HeaderMap) -> Response<Body> {
     std::mem::swap(response.headers_mut(), &mut headers);

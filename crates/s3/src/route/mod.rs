@@ -9,7 +9,7 @@ mod unsupported;
 pub use names::{
     bucket_of_host, bucket_of_localhost, check_bucket_name, object_name, without_port,
 };
-pub use other_apis::{HealthProbe, OtherApi};
+pub use other_apis::{ADMIN_API_PATH, HealthProbe, MinioCall, OtherApi};
 pub use unsupported::check_headers;
 
 use crate::{

@@ -5,6 +5,9 @@ use super::names::hosted_bucket;
 use crate::query::Query;
 use http::{HeaderMap, Method, Uri, header};
 
+/// Begins the paths of the admin API. No bucket's name begins with an underscore.
+pub const ADMIN_API_PATH: &str = "/_cairn/admin/v1/";
+
 const ADMIN: &str = "MinIO's admin API: use `cairn user --help`, `cairn key --help`, `cairn bucket set --help` and `cairn cluster \
  status`";
 const METRICS: &str = "MinIO's metrics API: scrape /metrics on each daemon's own port";
@@ -20,24 +23,12 @@ const APIS: [(&str, &str); 6] = [
 ];
 
 /// Words in the paths of MinIO's admin API, with the commands that do the same. The first match counts.
-const ADMIN_COMMANDS: [(&str, &str); 18] = [
+const ADMIN_COMMANDS: [(&str, &str); 15] = [
     (
         "service-account",
         "MinIO's admin API: use `cairn key create USER`, `list`, `set` or `delete`",
     ),
     ("access-key", "MinIO's admin API: use `cairn key list`"),
-    (
-        "set-user-or-group-policy",
-        "MinIO's admin API: use `cairn iam user set NAME --attach POLICY` or `cairn iam group set NAME --attach POLICY`",
-    ),
-    (
-        "idp/builtin/policy/",
-        "MinIO's admin API: use `cairn iam user set NAME --attach POLICY` or `cairn iam group set NAME --attach POLICY`",
-    ),
-    (
-        "canned-polic",
-        "MinIO's admin API: use `cairn iam policy put NAME FILE`, `list`, `show` or `delete`",
-    ),
     (
         "group",
         "MinIO's admin API: use `cairn iam group create NAME`, `list`, `show`, `set` or `delete`",
@@ -62,6 +53,54 @@ const ADMIN_COMMANDS: [(&str, &str); 18] = [
     ("info", "MinIO's admin API: use `cairn cluster status`"),
 ];
 
+/// A call of MinIO's admin API that Cairn serves.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[allow(missing_docs, reason = "the paths below name the calls")]
+pub enum MinioCall {
+    AddUser,
+    UserInfo,
+    ListUsers,
+    SetUserStatus,
+    RemoveUser,
+    AddPolicy,
+    PolicyInfo,
+    ListPolicies,
+    RemovePolicy,
+    AttachPolicy,
+    DetachPolicy,
+    SetPolicy,
+    AddServiceAccount,
+    ServiceAccountInfo,
+    ListServiceAccounts,
+    DeleteServiceAccount,
+    Info,
+}
+
+impl MinioCall {
+    fn of(method: &Method, path: &str) -> Option<Self> {
+        Some(match (method.as_str(), path.strip_prefix("/minio/admin/v3/")?) {
+            ("PUT", "add-user") => Self::AddUser,
+            ("GET", "user-info") => Self::UserInfo,
+            ("GET", "list-users") => Self::ListUsers,
+            ("PUT", "set-user-status") => Self::SetUserStatus,
+            ("DELETE", "remove-user") => Self::RemoveUser,
+            ("PUT", "add-canned-policy") => Self::AddPolicy,
+            ("GET", "info-canned-policy") => Self::PolicyInfo,
+            ("GET", "list-canned-policies") => Self::ListPolicies,
+            ("DELETE", "remove-canned-policy") => Self::RemovePolicy,
+            ("POST", "idp/builtin/policy/attach") => Self::AttachPolicy,
+            ("POST", "idp/builtin/policy/detach") => Self::DetachPolicy,
+            ("PUT", "set-user-or-group-policy") => Self::SetPolicy,
+            ("PUT", "add-service-account") => Self::AddServiceAccount,
+            ("GET", "info-service-account" | "info-access-key") => Self::ServiceAccountInfo,
+            ("GET", "list-service-accounts") => Self::ListServiceAccounts,
+            ("DELETE", "delete-service-account") => Self::DeleteServiceAccount,
+            ("GET", "info") => Self::Info,
+            _ => return None,
+        })
+    }
+}
+
 /// The kind of a health check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HealthProbe {
@@ -82,6 +121,10 @@ pub enum OtherApi {
     Health(HealthProbe),
     /// A call of STS or IAM, or of S3 Control's tags, whose errors have the same format.
     Sts,
+    /// A call of the admin API.
+    Admin,
+    /// A call of MinIO's admin API, from one of its clients.
+    Minio(MinioCall),
     /// A call of this unsupported feature.
     Unsupported(&'static str),
     /// Like `Unsupported`, unless the path is in an existing bucket.
@@ -102,6 +145,9 @@ impl OtherApi {
             }
             let api = admin_command(uri.path()).unwrap_or(api);
             let is_admin_client = text(header::USER_AGENT).contains("madmin-go");
+            if is_admin_client && let Some(call) = MinioCall::of(method, uri.path()) {
+                return Some(Self::Minio(call));
+            }
             return Some(if is_admin_client {
                 Self::Unsupported(api)
             } else {
@@ -122,13 +168,14 @@ impl OtherApi {
             }
             "/minio/health/cluster" => Self::Health(HealthProbe::Write),
             "/minio/health/cluster/read" => Self::Health(HealthProbe::Read),
+            path if path.starts_with(ADMIN_API_PATH) => Self::Admin,
             _ => return None,
         };
         let is_check = matches!(*method, Method::GET | Method::HEAD)
             && text(header::AUTHORIZATION).is_empty()
             && !query().is_presigned();
         let is_hosted = hosted_bucket(text(header::HOST), domains).is_some();
-        (!is_hosted && (kind == Self::Sts || is_check)).then_some(kind)
+        (!is_hosted && (matches!(kind, Self::Sts | Self::Admin) || is_check)).then_some(kind)
     }
 }
 

@@ -70,7 +70,7 @@ pub fn read(
     with_session_token(signature, &head.headers).map(Some)
 }
 
-/// Reads the signature of a call of IAM or STS. Such a signature always covers the body, whatever the headers say.
+/// Reads the signature of a call of IAM, STS or an admin API. Such a signature always covers the body, whatever the headers say.
 ///
 /// # Errors
 /// The signature is malformed, expired, or made for another service.
@@ -82,7 +82,7 @@ pub fn read_form(
 ) -> Result<Option<UnverifiedSignature>> {
     let query = Query::parse(head.uri.query().unwrap_or_default())?;
     if query.is_presigned() {
-        return Err(Error::not_implemented("presigned calls of IAM and STS"));
+        return Err(Error::not_implemented("presigned calls of IAM, STS and the admin API"));
     }
     if head.headers.get(AUTHORIZATION).is_none_or(|value| value.is_empty()) {
         return Ok(None);

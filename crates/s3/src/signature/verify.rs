@@ -26,6 +26,11 @@ impl SignatureVerifier {
         Self { secret, cached_key: OnceLock::new() }
     }
 
+    /// The secret, with which MinIO's admin API seals its bodies.
+    pub fn secret(&self) -> &SecretKey {
+        &self.secret
+    }
+
     fn key(&self, scope: &CredentialScope) -> Hmac<Sha256> {
         let (cached_scope, key) =
             self.cached_key.get_or_init(|| (scope.clone(), scope.key(&self.secret)));
