@@ -73,7 +73,7 @@ def test_the_user_of_a_bucket_reaches_no_other_bucket(store):
 def test_a_user_that_has_the_name_already_gains_no_right(store):
     name = new_bucket(store)
     store.cairn("user", "create", f"default:app-{name}", "--role", "reader")
-    assert b"add --read-only" in store.cairn("key", "create", "--bucket", name, code=2)
+    assert b"make the key read-only" in store.cairn("key", "create", "--bucket", name, code=2)
     assert statuses(new_key(store, "--bucket", name, "--read-only"), name) == [200, 200, 403, 403]
     assert statuses(new_key(store, f"default:app-{name}"), name) == [200, 200, 403, 403]
 
@@ -130,7 +130,7 @@ def test_a_key_for_a_bucket_needs_the_bucket_and_a_user_with_the_rights(store, t
 
     store.cairn("bucket", "create", missing, "-a", account)
     store.cairn("user", "create", f"{account}:bob", "--role", "reader", "--out", tmp_path / "bob.toml")
-    assert b"add --read-only" in store.cairn("key", "create", f"{account}:bob", "--bucket", missing, code=2)
+    assert b"make the key read-only" in store.cairn("key", "create", f"{account}:bob", "--bucket", missing, code=2)
     bob = new_key(store, "--bucket", missing, "--read-only", "--credentials", tmp_path / "bob.toml")
     assert bob.name == f"{account}:bob" and bob.keys(missing) == []
 

@@ -1,5 +1,6 @@
 //! The errors of tasks.
 
+use model::ErrorKind;
 use std::fmt;
 
 /// A usage error; nothing was attempted.
@@ -23,4 +24,16 @@ macro_rules! usage {
 /// Formats an error and all its causes on one line.
 pub fn chain(error: &anyhow::Error) -> String {
     error.chain().map(ToString::to_string).collect::<Vec<_>>().join(": ")
+}
+
+/// The kind of a task's error. One without a kind is a conflict between the task and the state of the store.
+pub fn kind(error: &anyhow::Error) -> ErrorKind {
+    let of_cause = |cause: &(dyn std::error::Error + 'static)| {
+        if cause.is::<UsageError>() {
+            return Some(ErrorKind::Invalid);
+        }
+        let of_client = cause.downcast_ref::<client::Error>().map(client::Error::kind);
+        of_client.or_else(|| cause.downcast_ref::<model::Error>().map(|error| error.kind))
+    };
+    error.chain().find_map(of_cause).unwrap_or(ErrorKind::Conflict)
 }

@@ -30,6 +30,7 @@ Examples:
   cairn key create acme:alice
   cairn key create acme:alice --policy backups-only.json
   cairn key create acme:alice --expires 90d
+  cairn key create root --admin
   cairn key create acme:alice --access-key OLDSTOREKEY --secret-key-file old.secret
   cairn key create root --save ~/.config/cairn/credentials.toml")]
     Create(NewKey),
@@ -74,6 +75,9 @@ pub struct NewKey {
     /// With --bucket: allow only listing and reading
     #[arg(long, requires = "buckets", conflicts_with = "policy")]
     pub read_only: bool,
+    /// Let the key call the admin API, with the rights of its user
+    #[arg(long, conflicts_with_all = ["buckets", "policy"])]
+    pub admin: bool,
     /// Access key ID to import from another object store
     #[arg(long, value_name = "ID", requires = "secret")]
     pub access_key: Option<AccessKeyId>,

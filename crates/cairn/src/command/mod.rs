@@ -17,7 +17,6 @@ mod recovery;
 mod remote;
 mod replication;
 
-pub use apply::unworkable_values;
 pub use common::literal_names::StoredBuckets;
 
 use crate::{

@@ -9,7 +9,7 @@ use clap::{
 use operate::apply::{cleaned, unquoted};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    path::{Path, PathBuf},
+    path::PathBuf,
 };
 
 const PREFIX: &str = "CAIRN_";

@@ -212,7 +212,7 @@ impl Declared {
     async fn warn_of_unworkable_values(&self, client: &Client) {
         let client = client.until(Instant::now() + REPORT_TIMEOUT);
         let all = self.all.lock().await;
-        let warnings = Box::pin(crate::command::unworkable_values(&client, &all)).await;
+        let warnings = Box::pin(apply::warnings::unworkable_values(&client, &all)).await;
         for warning in warnings.unwrap_or_default() {
             tracing::warn!("{warning}");
         }

@@ -8,7 +8,7 @@ use super::{
     },
     fields::{SourceFile, TableReader, boolean, count, size, string},
     identity_fields::{limits, names, small_count, web_trust},
-    input::{self, Environment},
+    input::{self, Environment, Files},
     replication::{replica_field, rule_field},
 };
 use crate::usage;
@@ -39,16 +39,27 @@ const CONFIG_FILES: [(&str, DocumentKind); 4] = [
 pub fn read_file(path: &Path, environment: Environment) -> Result<Declarations> {
     let text = input::read_text(path)
         .map_err(|error| usage!("cannot read {}: {error}", path.display()))?;
-    let file = SourceFile::new(path, &text);
+    parse(path, &text, environment, &input::read_text)
+}
+
+/// Validates declarations. Their secrets and files come only from `environment` and `files`.
+pub fn parse(
+    path: &Path,
+    text: &str,
+    environment: Environment,
+    files: Files,
+) -> Result<Declarations> {
+    let file = SourceFile::new(path, text);
     // The error's `Display` would quote the line.
-    let root = DeTable::parse(&text).map_err(|error| {
+    let root = DeTable::parse(text).map_err(|error| {
         let offset = error.span().map_or(0, |span| span.start);
-        let cause = model::text::lookalike(&text, offset);
+        let cause = model::text::lookalike(text, offset);
         usage!("{}: {}", file.origin(offset), cause.as_deref().unwrap_or(error.message()))
     })?;
     let parser = FileParser {
         directory: path.parent().unwrap_or(path),
         environment,
+        files,
         secret_files: RefCell::default(),
     };
     let mut declarations = parser.root(TableReader::new(&file, root.get_ref(), 0));
@@ -60,6 +71,7 @@ struct FileParser<'a> {
     /// The base of relative paths.
     directory: &'a Path,
     environment: Environment<'a>,
+    files: Files<'a>,
     secret_files: RefCell<Vec<PathBuf>>,
 }
 
@@ -265,7 +277,7 @@ impl FileParser<'_> {
             (Some(1), _, Some(path)) => {
                 let path = self.directory.join(path);
                 self.secret_files.borrow_mut().push(path.clone());
-                input::secret_from_file(&path)
+                input::secret_from_file(self.files, &path)
             }
             _ => bail!(
                 "expected {{ env = \"NAME\" }} or {{ file = \"PATH\" }}: this file must not hold secrets"
@@ -275,7 +287,7 @@ impl FileParser<'_> {
 
     fn parse_file<T>(&self, path: &DeValue, parse: impl FnOnce(&str) -> Result<T>) -> Result<T> {
         let path = self.directory.join(string(path)?);
-        input::read_text(&path)
+        (self.files)(&path)
             .and_then(|text| parse(&text))
             .with_context(|| path.display().to_string())
     }

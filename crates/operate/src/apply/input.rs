@@ -7,6 +7,9 @@ use std::{ffi::OsString, fs::File, io::Read, path::Path};
 /// Looks up an environment variable.
 pub type Environment<'a> = &'a dyn Fn(&str) -> Option<OsString>;
 
+/// Reads a text file.
+pub type Files<'a> = &'a dyn Fn(&Path) -> Result<String>;
+
 const MAX_FILE_MIB: u64 = 4;
 
 /// Reads a text file. Permissions are not checked: container engines mount secrets readable by all.
@@ -35,8 +38,8 @@ pub fn secret_from_variable(environment: Environment, name: &str) -> Result<Stri
 }
 
 /// Errors omit the path, which may be a secret in the wrong place.
-pub fn secret_from_file(path: &Path) -> Result<String> {
-    let text = read_text(path).context("cannot read the file")?;
+pub fn secret_from_file(files: Files, path: &Path) -> Result<String> {
+    let text = files(path).context("cannot read the file")?;
     ensure!(!text.trim().is_empty(), "the file is empty");
     single_line(&text)
 }

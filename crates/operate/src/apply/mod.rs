@@ -18,19 +18,22 @@ mod planner;
 pub mod replication;
 #[cfg(test)]
 mod replication_tests;
+mod run;
 mod start;
 mod statements;
 mod step;
 #[cfg(test)]
 mod tests;
 mod variables;
+pub mod warnings;
 
 pub use declarations::{Declarations, DeclaredBucket};
-pub use file::read_file;
+pub use file::{parse, read_file};
 pub use input::{Environment, cleaned, read_text, unquoted};
 pub use planner::PlanOptions;
+pub use run::{Progress, RunOptions, run};
 pub use start::{Review, StartRun, shared_passwords};
-pub use step::Step;
+pub use step::{Step, StepAction};
 pub use variables::{
     KeyVariables, PublicRead, VariableSource, default_bucket, minio_warnings, read_variables,
 };
@@ -60,7 +63,7 @@ pub async fn converge<'a>(
     declarations: &'a Declarations,
     options: &PlanOptions,
     mut steps: Vec<Step<'a>>,
-    report: &mut dyn FnMut(&Step) -> io::Result<()>,
+    report: &mut (dyn FnMut(&Step) -> io::Result<()> + Send),
 ) -> anyhow::Result<Vec<Step<'a>>> {
     for _ in 0..MAX_ROUNDS {
         let mut is_stale = false;

@@ -15,11 +15,11 @@ use std::fmt;
 /// One change. The serialized form is the output of `--json`.
 #[derive(Debug, Serialize)]
 pub struct Step<'a> {
-    action: StepAction,
+    pub(crate) action: StepAction,
     /// `account`, `bucket`, `user`, `key`, `policy`, `group`, `role` or `provider`.
-    kind: &'static str,
-    name: String,
-    detail: String,
+    pub(crate) kind: &'static str,
+    pub(crate) name: String,
+    pub(crate) detail: String,
     /// The file and line, or the variable.
     pub origin: &'a str,
     /// Whether the step would expire or lock objects, end their replication or make a bucket read-only, and was not confirmed.
@@ -28,7 +28,7 @@ pub struct Step<'a> {
     pub(super) operation: Operation<'a>,
 }
 
-#[derive(Debug, Clone, Copy, Serialize)]
+#[derive(Debug, Clone, Copy, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum StepAction {
     Create,

@@ -149,7 +149,9 @@ fn half_of_pair<T: FromStr<Err = model::Error>>(
             let path = input::variable(environment, &file);
             (
                 file.as_str(),
-                path.and_then(|path| input::secret_from_file(Path::new(cleaned(&path)))),
+                path.and_then(|path| {
+                    input::secret_from_file(&input::read_text, Path::new(cleaned(&path)))
+                }),
             )
         }
         (true, true) => (name, Err(anyhow!("{file} is set too: set only one of them"))),

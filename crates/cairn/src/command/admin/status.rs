@@ -2,7 +2,7 @@
 
 use crate::{
     arguments::{AccountArgs, ConnectionArgs, StatusCommand},
-    command::common::{readiness, session, waiting},
+    command::common::{readiness, session},
     daemon::external_secret,
     failure::Exit,
     output::{
@@ -10,52 +10,25 @@ use crate::{
         words::{format_bytes, format_count},
     },
 };
-use client::{Client, Credentials, Error};
-use diagnosis::{BriefReport, Finding, Note, Report, State, Step, note_heading};
-use model::{AccountName, SYSTEM_ACCOUNT, UsageReport, Worker};
-use operator::{
-    ClientExt,
-    health::{self, Census},
+use client::{Client, Credentials};
+use diagnosis::{Note, State, note_heading};
+use model::AccountName;
+use operate::tasks::{
+    Task, TaskContext,
+    status::{GetStatus, StoreStatus, Stored},
 };
 use serde::Serialize;
-use std::{
-    path::PathBuf,
-    time::{Duration, Instant},
-};
+use std::path::PathBuf;
 
-/// The timeout for counting the objects: the status matters most when the store is unhealthy.
-const USAGE_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// The status for an operator.
+/// The status for an operator or a viewer.
 #[derive(Serialize)]
-struct StoreStatus {
-    state: State,
-    /// The verdict of `cairn cluster health`.
-    verdict: String,
-    /// Null unless all objects are known to be readable.
-    disk_losses_survived: Option<usize>,
-    /// The disks that work.
-    disks: usize,
-    /// The size of these disks in bytes.
-    capacity: u64,
-    free: u64,
-    /// Null if the metadata did not answer in time.
-    stored: Option<Stored>,
+struct StatusView {
+    #[serde(flatten)]
+    store: StoreStatus,
     /// Null unless a server has noted the address in the credentials file.
     s3: Option<String>,
-    /// When the metadata was last backed up, in microseconds since 1970.
-    backed_up: Option<u64>,
     /// Null unless the credentials are those in a server's data directory.
     secret_file: Option<PathBuf>,
-    /// Empty if the state is `healthy`.
-    problems: Vec<Note>,
-    /// Every finding, with its next step.
-    steps: Vec<Step>,
-    #[serde(skip)]
-    brief: BriefReport,
-    /// Whether the verdict rests on an earlier redundancy scan.
-    #[serde(skip)]
-    is_from_last_scan: bool,
 }
 
 /// The status for a user who may not check the disks.
@@ -66,14 +39,6 @@ struct AccountStatus {
     account: AccountName,
     /// Null if the user may not see the account.
     stored: Option<Stored>,
-}
-
-#[derive(Serialize)]
-struct Stored {
-    buckets: u64,
-    objects: u64,
-    /// With old versions.
-    bytes: u64,
 }
 
 pub async fn run(command: StatusCommand, output: Output) -> anyhow::Result<Exit> {
@@ -90,78 +55,50 @@ async fn show(access: &ConnectionArgs, output: Output) -> anyhow::Result<Exit> {
         output.show(&AccountStatus::fetch(&client, account).await, AccountStatus::text)?;
         return Ok(Exit::Denied);
     }
-    let status = StoreStatus::fetch(&client, access, output).await?;
-    output.show(&status, StoreStatus::text)?;
-    Ok(match status.state {
+    let command_options = if output.json { String::new() } else { session::options(access) };
+    let status = StatusView {
+        store: GetStatus { command_options }.run(&TaskContext::log_in(client).await?).await?,
+        s3: session::credentials(access)?.s3_url().map(str::to_owned),
+        secret_file: secret_file(access),
+    };
+    output.show(&status, StatusView::text)?;
+    Ok(match status.store.state {
         State::Healthy | State::Attention => Exit::Ok,
         State::Degraded | State::Critical => Exit::Failure,
     })
 }
 
-impl StoreStatus {
-    async fn fetch(
-        client: &Client,
-        access: &ConnectionArgs,
-        output: Output,
-    ) -> anyhow::Result<Self> {
-        let collected =
-            health::collect(client, Census::NewIfCheap(waiting::CENSUS_TIMEOUT)).await?;
-        let survey = &collected.facts.survey;
-        let options = if output.json { String::new() } else { session::options(access) };
-        let report = Report::new(&collected.facts, &options);
-        let brief = BriefReport::new(survey, &report);
-        let mut problems = Vec::from_iter(report.tasks().cloned());
-        if problems.is_empty() {
-            // Only `cairn cluster status` lists some problems.
-            problems.extend(report.problems.iter().map(Finding::note));
-        }
-        Ok(Self {
-            state: report.state,
-            steps: report.steps(),
-            disk_losses_survived: brief.losses_survived,
-            disks: brief.disks,
-            capacity: brief.capacity,
-            free: brief.free,
-            stored: Stored::of_store(client).await,
-            s3: session::credentials(access)?.s3_url().map(str::to_owned),
-            backed_up: survey.worker(Worker::Backup).proof,
-            secret_file: secret_file(access),
-            is_from_last_scan: !collected.has_new_census || !report.health.counted,
-            verdict: report.advice.verdict,
-            problems,
-            brief,
-        })
-    }
-
+impl StatusView {
     fn text(&self) -> String {
-        let mut text = line("status", self.state.text());
-        let is_working = matches!(self.state, State::Healthy | State::Attention);
-        match self.brief.safety.as_ref().filter(|_| is_working) {
-            Some(safety) if self.is_from_last_scan => {
+        let store = &self.store;
+        let mut text = line("status", store.state.text());
+        let is_working = matches!(store.state, State::Healthy | State::Attention);
+        match store.brief.safety.as_ref().filter(|_| is_working) {
+            Some(safety) if store.is_from_last_scan => {
                 let checked = format!("as of the last check, {}", safety.text);
                 text += &note_lines(&Note { text: checked, ..safety.clone() });
             }
             Some(safety) => text += &note_lines(safety),
-            None => text += &line("safety", &self.verdict),
+            None => text += &line("safety", &store.verdict),
         }
-        text.extend(self.brief.notices.iter().chain(&self.problems).map(note_lines));
-        text.extend(self.brief.repairs.as_ref().map(note_lines));
-        text.extend(self.stored.as_ref().map(Stored::line));
-        let (free, capacity) = (format_bytes(self.free), format_bytes(self.capacity));
-        let disks = format_count(self.disks as u64, "disk");
+        text.extend(store.brief.notices.iter().chain(&store.problems).map(note_lines));
+        text.extend(store.brief.repairs.as_ref().map(note_lines));
+        text.extend(store.stored.as_ref().map(stored_line));
+        let (free, capacity) = (format_bytes(store.free), format_bytes(store.capacity));
+        let disks = format_count(store.disks as u64, "disk");
         text += &line("free", &format!("{free} of {capacity} on {disks}"));
         text.extend(self.s3.as_ref().map(|url| line("s3", url)));
-        if !self.problems.contains(&self.brief.backup) {
-            text += &note_lines(&self.brief.backup);
+        if !store.problems.contains(&store.brief.backup) {
+            text += &note_lines(&store.brief.backup);
         }
-        text.extend(self.brief.system_disk.as_ref().map(note_lines));
-        if let Some(shares) = &self.brief.secret {
+        text.extend(store.brief.system_disk.as_ref().map(note_lines));
+        if let Some(shares) = &store.brief.secret {
             text += &note_lines(shares);
         } else if let Some(file) = &self.secret_file {
             let advice = format!("keep a copy of {} on another machine", file.display());
             text += &line("secret", &advice);
         }
-        if self.state != State::Healthy {
+        if store.state != State::Healthy {
             text += &line("details", "`cairn cluster health` and `cairn cluster status`");
         }
         text
@@ -182,32 +119,15 @@ impl AccountStatus {
         let mut text =
             line("status", "the store responds; only an operator or a viewer can check its disks");
         text += &line("account", self.account.as_str());
-        text.extend(self.stored.as_ref().map(Stored::line));
+        text.extend(self.stored.as_ref().map(stored_line));
         text
     }
 }
 
-impl Stored {
-    /// Leaves out the buckets in which Cairn keeps its backups, because no user has created them.
-    async fn of_store(client: &Client) -> Option<Self> {
-        let client = client.until(Instant::now() + USAGE_TIMEOUT);
-        let all = client.cluster().usage(1).await.ok()?;
-        let system = match client.account_usage(&SYSTEM_ACCOUNT.parse().ok()?, 1).await {
-            Err(Error::NoSuchAccount(_)) => UsageReport::default(),
-            usage => usage.ok()?,
-        };
-        Some(Self {
-            buckets: all.bucket_count.saturating_sub(system.bucket_count),
-            objects: all.total.current_objects.saturating_sub(system.total.current_objects),
-            bytes: all.total.total_bytes().saturating_sub(system.total.total_bytes()),
-        })
-    }
-
-    fn line(&self) -> String {
-        let objects = format_count(self.objects, "object");
-        let buckets = format_count(self.buckets, "bucket");
-        line("stored", &format!("{}: {objects} in {buckets}", format_bytes(self.bytes)))
-    }
+fn stored_line(stored: &Stored) -> String {
+    let objects = format_count(stored.objects, "object");
+    let buckets = format_count(stored.buckets, "bucket");
+    line("stored", &format!("{}: {objects} in {buckets}", format_bytes(stored.bytes)))
 }
 
 /// The secret of the server in whose data directory the credentials are. Cairn cannot know whether a copy exists.

@@ -1,21 +1,18 @@
 //! `cairn key`.
 
-use super::{
-    bucket_key::{self, BucketKey},
-    user,
-};
-use crate::command::common::local_changes::LocalChanges;
+use super::user;
 use crate::{
     arguments::{ConnectionArgs, KeyAction, KeyChange, KeyCommand, NewKey},
-    command::common::{input, session, timestamp},
+    command::common::{input, local_changes::LocalChanges, missing, session, timestamp},
     credentials,
     failure::usage,
-    identity::now_micros,
     output::{Output, Table, printable, time},
 };
-use client::{AccessKeyId, Client, Credentials, SecretKey, UserName, admin::AccessKey};
-use operator::ClientExt;
-use serde::Serialize;
+use client::{AccessKeyId, AccountName, ContainerName, Credentials, UserName};
+use operate::tasks::{
+    Task, TaskContext, bucket_key,
+    keys::{CreateKey, DeleteKey, KeyView, ListKeys, UpdateKey},
+};
 use serde_json::json;
 use std::{
     fs::File,
@@ -26,173 +23,92 @@ use std::{
 /// Maximum bytes read from a file, which may be an export of many policies.
 const MAX_FILE_BYTES: u64 = 16 << 20;
 
-/// An access key, for `--json`.
-#[derive(Serialize)]
-struct AccessKeyView<'a> {
-    access_key: &'a AccessKeyId,
-    /// Present only when the key was just created and was not written to a file.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    secret_key: Option<&'a str>,
-    user: &'a UserName,
-    created: u64,
-    enabled: bool,
-    policy: Option<&'a str>,
-    /// In seconds since 1970.
-    expires: Option<u64>,
-    expired: bool,
-    /// In seconds since 1970. The true last use may be an hour later.
-    last_used: Option<u64>,
-}
-
-impl<'a> AccessKeyView<'a> {
-    fn of(key: &'a AccessKey, now: u64) -> Self {
-        Self {
-            access_key: &key.id,
-            secret_key: None,
-            user: &key.user,
-            created: key.created,
-            enabled: key.enabled,
-            policy: key.policy.as_deref(),
-            expires: key.expires,
-            expired: key.has_expired(now),
-            last_used: key.last_used,
-        }
-    }
-
-    fn state(&self) -> &'static str {
-        if self.expired {
-            "expired"
-        } else if self.enabled {
-            "enabled"
-        } else {
-            "disabled"
-        }
-    }
-}
-
 pub async fn run(command: KeyCommand, output: Output) -> anyhow::Result<()> {
     if command.connection.secret_file.is_none() {
         session::wait_for_credentials(&command.connection.access).await;
     }
-    let client = session::open_for_users(&command.connection)?.client;
+    let cx = TaskContext::log_in(session::open_for_users(&command.connection)?.client).await?;
     let is_change = !matches!(command.action, KeyAction::List { .. });
     let before =
-        if is_change { LocalChanges::read(&client).await } else { LocalChanges::default() };
+        if is_change { LocalChanges::read(&cx.client).await } else { LocalChanges::default() };
     match command.action {
         KeyAction::Create(args) => {
-            Box::pin(create(&client, args, &command.connection.access, output)).await?;
+            Box::pin(create(&cx, args, &command.connection.access, output)).await?;
         }
-        KeyAction::List { user } => {
-            let keys = client.access_keys().list(user.as_ref()).await?;
-            if keys.is_empty()
-                && let Some(user) = &user
-                && let Err(error @ client::Error::NotFound(_)) = client.users().show(user).await
-            {
-                return Err(error.into());
-            }
-            let now = now_seconds(&client).await?;
-            let views: Vec<_> = keys.iter().map(|key| AccessKeyView::of(key, now)).collect();
-            output.list(&views, table)?;
-        }
-        KeyAction::Set(args) => change(&client, args, output).await?,
+        KeyAction::List { user } => output.list(&ListKeys { user }.run(&cx).await?.keys, table)?,
+        KeyAction::Set(args) => change(&cx, args, output).await?,
         KeyAction::Delete { access_key } => {
-            client.access_keys().delete(&access_key).await?;
+            DeleteKey { access_key: access_key.clone() }.run(&cx).await?;
             report("deleted", &access_key, output)?;
         }
     }
-    before.warn(&client, output).await;
+    before.warn(&cx.client, output).await;
     Ok(())
 }
 
-async fn change(client: &Client, args: KeyChange, output: Output) -> anyhow::Result<()> {
+async fn change(cx: &TaskContext, args: KeyChange, output: Output) -> anyhow::Result<()> {
     let KeyChange { access_key, disable, enable, policy, no_policy, expires, no_expiry } = args;
-    let enabled = (enable || disable).then_some(enable);
-    let policy = read_policy(policy).await?;
-    let policy = (no_policy || policy.is_some()).then_some(policy);
-    let expires = parse_expiry(client, expires.as_deref(), output).await?;
-    let keys = client.access_keys();
-    if no_expiry || expires.is_some() {
-        keys.update_with_expiry(&access_key, enabled, policy, expires).await?;
-    } else {
-        keys.update(&access_key, enabled, policy).await?;
-    }
-    Ok(report("changed", &access_key, output)?)
+    let task = UpdateKey {
+        access_key,
+        enabled: (enable || disable).then_some(enable),
+        policy: read_policy(policy).await?,
+        no_policy,
+        expires: parse_expiry(cx, expires.as_deref(), output)?,
+        no_expires: no_expiry,
+    };
+    Ok(report("changed", &task.run(cx).await?.access_key, output)?)
 }
 
-/// The cluster's time, which arrives with its map.
-async fn now_seconds(client: &Client) -> anyhow::Result<u64> {
-    client.cluster().cached_map().await?;
-    Ok(now_micros(client) / 1_000_000)
-}
-
-async fn parse_expiry(
-    client: &Client,
+fn parse_expiry(
+    cx: &TaskContext,
     text: Option<&str>,
     output: Output,
 ) -> anyhow::Result<Option<u64>> {
-    let Some(text) = text else { return Ok(None) };
-    Ok(Some(timestamp::parse_future(text, now_seconds(client).await?, output)?))
+    text.map(|text| timestamp::parse_future(text, cx.env.now_seconds(), output)).transpose()
 }
 
 async fn create(
-    client: &Client,
+    cx: &TaskContext,
     args: NewKey,
     access: &ConnectionArgs,
     output: Output,
 ) -> anyhow::Result<()> {
-    if let Some(url) = args.selector.name.as_ref().and_then(|name| name.to_str())
-        && url.starts_with("s3://")
-    {
-        let url = printable(url);
-        return Err(usage!("{url} is a bucket, not a user: write --bucket {url}"));
-    }
-    let mut limited = None;
-    if !args.buckets.is_empty() {
-        limited = Some(BucketKey::plan(client, &args, session::usual_account(access)?).await?);
-    }
-    let user = match &limited {
-        Some(limited) => limited.user.clone(),
-        None => user::parse_user_name(&args.selector)?,
-    };
-    let (id, secret) = key_pair(&args, output).await?;
-    let policy = match &limited {
-        Some(limited) => Some(limited.policy()?),
-        None => read_policy(args.policy).await?,
-    };
+    let task = creation(cx, &args, access, output).await?;
     if let Some(file) = &args.save {
-        check_owner(file, &user)?;
+        let caller = cx.caller.as_ref().filter(|(_, role)| role.is_of_account());
+        check_owner(file, task.user.as_ref().or(caller.map(|(name, _)| name)))?;
     }
-    let expires = parse_expiry(client, args.expires.as_deref(), output).await?;
-    if let Some(limited) = &limited {
-        limited.prepare_user(client).await?;
-    }
-    let key = client.access_keys().create_with_expiry(&user, &id, &secret, policy, expires).await?;
+    let buckets = task.buckets.clone();
+    let account = task.account.clone().or_else(|| task.user.as_ref()?.account().cloned());
+    let mut view = match task.run(cx).await {
+        Err(error) => return Err(name_missing_bucket(cx, error, account, &buckets).await),
+        Ok(view) => view,
+    };
+    let (id, secret) = (view.access_key.clone(), view.secret_key.clone().unwrap_or_default());
     if let Some(file) = &args.out {
-        let text = format!("key_id = {}\nkey = {}\n", json!(id), json!(secret.reveal()));
+        let text = format!("key_id = {}\nkey = {}\n", json!(id), json!(secret));
         if let Err(error) = transport::write_private(file, &text) {
             // Nobody knows a generated key's secret. An imported key may have existed before.
             if args.access_key.is_none() {
-                client.access_keys().delete(&id).await?;
+                DeleteKey { access_key: id }.run(cx).await?;
             }
             return Err(error.into());
         }
     }
     if let Some(file) = &args.save {
-        credentials::save_s3_key(client, &id, &secret, file).await?;
+        credentials::save_s3_key(&cx.client, &id, &secret.parse()?, file).await?;
     }
-    let file = args.save.or(args.out);
-    let view = AccessKeyView {
-        secret_key: file.is_none().then(|| secret.reveal()),
-        ..AccessKeyView::of(&key, now_micros(client) / 1_000_000)
+    let secret = match args.save.or(args.out) {
+        Some(file) => {
+            view.secret_key = None;
+            format!("in {}", file.display())
+        }
+        None => format!("{secret}\nThe secret key is shown only once."),
     };
-    let secret = match file {
-        Some(file) => format!("in {}", file.display()),
-        None => format!("{}\nThe secret key is shown only once.", secret.reveal()),
-    };
-    let user = printable(&user.to_string());
-    let until = expires.map(|at| format!(", until {}", time::rfc3339_from_seconds(at)));
+    let user = printable(&view.user.to_string());
+    let until = view.expires.map(|at| format!(", until {}", time::rfc3339_from_seconds(at)));
     let until = until.unwrap_or_default();
-    let limits = limited.map(|limited| format!("\n{}", limited.text())).unwrap_or_default();
+    let limits = limits_text(buckets, args.read_only);
     Ok(output.show(&view, |_| {
         format!(
             "created an access key for {user}{until}\naccess key  {id}\nsecret key  {secret}{limits}"
@@ -200,24 +116,83 @@ async fn create(
     })?)
 }
 
-/// The access key ID and secret key that the user supplied, or random ones.
-async fn key_pair(args: &NewKey, output: Output) -> anyhow::Result<(AccessKeyId, SecretKey)> {
-    match (args.access_key.clone(), &args.secret_key, args.secret_key_file.clone()) {
-        (Some(id), Some(secret), _) => Ok((id, input::text(secret, "the secret key")?.parse()?)),
-        (Some(id), _, Some(file)) => {
-            let read = move || user::key::read_file(&file, "secret key", output);
-            let line = tokio::task::spawn_blocking(read).await??;
-            Ok((id, line.parse()?))
-        }
-        _ => Ok(credentials::random_s3_key()),
+/// The task for the arguments, with the files that they name.
+async fn creation(
+    cx: &TaskContext,
+    args: &NewKey,
+    access: &ConnectionArgs,
+    output: Output,
+) -> anyhow::Result<CreateKey> {
+    let selector = &args.selector;
+    if let Some(url) = selector.name.as_ref().and_then(|name| name.to_str())
+        && url.starts_with("s3://")
+    {
+        let url = printable(url);
+        return Err(usage!("{url} is a bucket, not a user: write --bucket {url}"));
     }
+    let mut task = CreateKey {
+        buckets: input::parse_all(&args.buckets, input::container)?,
+        read_only: args.read_only,
+        admin: args.admin,
+        policy: read_policy(args.policy.clone()).await?,
+        expires: parse_expiry(cx, args.expires.as_deref(), output)?,
+        access_key: args.access_key.clone(),
+        ..CreateKey::default()
+    };
+    if task.buckets.is_empty() || selector.name.is_some() || selector.user.is_some() {
+        task.user = Some(user::parse_user_name(selector)?);
+    } else {
+        let named = selector.account.as_deref().map(input::account);
+        task.account = Some(named.unwrap_or_else(|| session::usual_account(access))?);
+    }
+    if let Some(secret) = &args.secret_key {
+        task.secret_key = Some(input::text(secret, "the secret key")?.to_owned());
+    } else if let Some(file) = args.secret_key_file.clone() {
+        let read = move || user::key::read_file(&file, "secret key", output);
+        task.secret_key = Some(tokio::task::spawn_blocking(read).await??);
+    }
+    Ok(task)
 }
 
-fn check_owner(file: &Path, user: &UserName) -> anyhow::Result<()> {
-    match Credentials::read(file)?.user() {
-        owner if owner == user => Ok(()),
-        owner => Err(usage!("{} has the credentials of {owner}, not of {user}", file.display())),
+/// Adds the advice for a bucket that does not exist.
+async fn name_missing_bucket(
+    cx: &TaskContext,
+    error: anyhow::Error,
+    account: Option<AccountName>,
+    buckets: &[ContainerName],
+) -> anyhow::Error {
+    let is_missing = operate::failure::kind(&error) == model::ErrorKind::NotFound;
+    let Some(account) = account.filter(|_| is_missing) else { return error };
+    for bucket in buckets {
+        if cx.client.show_container(&account, bucket).await.is_err() {
+            let advice = missing::advice(&cx.client, &account, bucket).await;
+            let message = format!("no such bucket: {bucket} in account {account}{advice}");
+            return model::Error::not_found(model::Subject::Container, message).into();
+        }
     }
+    error
+}
+
+/// What a key for some buckets may do, as a further line.
+fn limits_text(mut buckets: Vec<ContainerName>, is_read_only: bool) -> String {
+    if buckets.is_empty() {
+        return String::new();
+    }
+    buckets.sort();
+    buckets.dedup();
+    let verbs = if is_read_only { "list and read" } else { "list, read, write and delete" };
+    let names = Vec::from_iter(buckets.iter().map(ContainerName::as_str));
+    format!("\nThe key can only {verbs} objects in {}.", names.join(", "))
+}
+
+/// `user` is `None` if Cairn will choose a user for the key.
+fn check_owner(file: &Path, user: Option<&UserName>) -> anyhow::Result<()> {
+    let owner = Credentials::read(file)?.user().clone();
+    if user == Some(&owner) {
+        return Ok(());
+    }
+    let user = user.map_or("the bucket's user".to_owned(), UserName::to_string);
+    Err(usage!("{} has the credentials of {owner}, not of {user}", file.display()))
 }
 
 /// Reads a file with policies, or standard input for `-`.
@@ -234,14 +209,9 @@ pub async fn read_policy_file(file: PathBuf) -> anyhow::Result<String> {
     read.await?.map_err(|error| usage!("cannot read the policy {name}: {error}"))
 }
 
-/// Reads the access key's S3 policy from a file, and validates it with the parser that gateways use.
 async fn read_policy(file: Option<PathBuf>) -> anyhow::Result<Option<String>> {
     let Some(file) = file else { return Ok(None) };
-    let text = read_policy_file(file).await?;
-    let policy = s3::access::Policy::parse_for_key(&text)
-        .and_then(|policy| policy.check_for_key().map(|()| policy))
-        .map_err(|error| usage!("invalid policy: {}", error.message))?;
-    Ok(Some(policy.text().to_owned()))
+    read_policy_file(file).await.map(Some)
 }
 
 fn report(verb: &str, id: &AccessKeyId, output: Output) -> io::Result<()> {
@@ -249,16 +219,27 @@ fn report(verb: &str, id: &AccessKeyId, output: Output) -> io::Result<()> {
     output.show(&json, |_| format!("{verb} access key {id}"))
 }
 
-fn table(views: &[AccessKeyView<'_>]) -> String {
+fn state(view: &KeyView) -> &'static str {
+    if view.expired {
+        "expired"
+    } else if view.enabled {
+        "enabled"
+    } else {
+        "disabled"
+    }
+}
+
+fn table(views: &[KeyView]) -> String {
     let mut table =
         Table::new(&["ACCESS KEY", "USER", "STATE", "POLICY", "CREATED", "EXPIRES", "LAST USED"]);
     for view in views {
         table.row([
             view.access_key.to_string(),
             printable(&view.user.to_string()),
-            view.state().to_owned(),
-            match view.policy {
+            state(view).to_owned(),
+            match &view.policy {
                 Some(text) => bucket_key::describe_policy(text).unwrap_or_else(|| "yes".to_owned()),
+                None if view.admin => "admin".to_owned(),
                 None => "-".to_owned(),
             },
             time::rfc3339(view.created),

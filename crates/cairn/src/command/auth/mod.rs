@@ -1,6 +1,5 @@
 //! The commands that manage access: users, access keys, IAM, the cluster's secret and console logins.
 
-mod bucket_key;
 pub mod console;
 pub mod iam;
 pub mod key;

@@ -3,7 +3,8 @@
 
 use crate::output::Output;
 use client::{Client, Error};
-use model::{Account, AccountName, Container, ContainerName, PolicyName, Quota, Usage};
+use model::{AccountName, ContainerName, PolicyName};
+use operate::apply::warnings::{full_account, full_bucket};
 
 /// Warns if a policy cannot be written; `None` is the default policy. `effect` says what fails.
 pub async fn warn_of_policy(
@@ -70,18 +71,4 @@ pub async fn warn_of_bucket_quota(
 pub async fn warn_of_account_quota(client: &Client, name: &AccountName, output: Output) {
     let Ok(account) = client.show_account(name).await else { return };
     full_account(&account).iter().for_each(|warning| output.warning(warning));
-}
-
-/// The warning for a bucket whose quota leaves no room.
-pub fn full_bucket(container: &Container) -> Option<String> {
-    let reached = diagnosis::reached_quota(container.usage(), container.limits()?)?;
-    Some(format!("uploads will fail, because bucket {} {reached}", container.name))
-}
-
-/// The warning for an account whose quota leaves no room.
-pub fn full_account(account: &Account) -> Option<String> {
-    let used = Usage { bytes: account.bytes, objects: account.live_objects };
-    let quota = Quota::of(&account.properties, Quota::ACCOUNT_PROPERTIES)?;
-    let reached = diagnosis::reached_quota(used, quota)?;
-    Some(format!("uploads will fail, because account {} {reached}", account.name))
 }

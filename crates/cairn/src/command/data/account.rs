@@ -14,19 +14,16 @@ use crate::{
 };
 use client::Client;
 use futures::{StreamExt, stream};
-use model::{Account, AccountName, ErrorKind, Properties, Quota, Subject};
+use model::{Account, AccountName, Properties, Quota};
+use operate::tasks::{
+    Task, TaskContext,
+    accounts::{AccountListEntry, CreateAccount, ListAccounts},
+};
 use serde::Serialize;
-use std::{collections::BTreeSet, ffi::OsString};
+use std::ffi::OsString;
 
 /// The property that `--quota` stands for.
 const QUOTA_PROPERTY: &str = Quota::ACCOUNT_PROPERTIES[0];
-
-/// An account that was created, or existed before.
-#[derive(Serialize)]
-struct CreatedAccountView<'a> {
-    account: &'a str,
-    created: bool,
-}
 
 /// A deleted account, for `--json`.
 #[derive(Serialize)]
@@ -49,36 +46,35 @@ struct FlushedAccountView<'a> {
     flushed: bool,
 }
 
-/// A name in the list of accounts.
-#[derive(Serialize)]
-struct AccountNameView<'a> {
-    name: &'a str,
-    suspended: bool,
-}
-
 pub async fn run(command: AccountCommand, output: Output) -> anyhow::Result<Exit> {
     let client = session::open(&command.access, output).await?;
+    let cx = TaskContext::log_in(client.clone()).await?;
     match command.action {
         AccountAction::Create { accounts, properties, quota } => {
             let properties = with_quota(&properties, quota)?;
             let accounts = input::parse_all(&accounts, input::account)?;
             let mut batch = BatchResults::new(output, accounts.len());
             for account in accounts {
-                let result = create(&client, &account, &properties, quota).await.map(|created| {
-                    let view = CreatedAccountView { account: account.as_str(), created };
-                    output.show(&view, |view| creation_text("account", view.account, view.created))
+                let task = CreateAccount {
+                    account: account.clone(),
+                    quota: quota.map(|quota| quota.0),
+                    properties: properties.clone(),
+                };
+                let result = task.run(&cx).await.and_then(|view| {
+                    let text = creation_text("account", account.as_str(), view.created);
+                    Ok(output.show(&view, |_| text)?)
                 });
                 if result.is_ok() && has_quota(&properties) {
                     unworkable::warn_of_account_quota(&client, &account, output).await;
                 }
-                batch.record(merge_output_error(result))?;
+                batch.record(result)?;
             }
             return Ok(batch.exit());
         }
         AccountAction::Show { account } => {
             show(&client, &input::account(&account)?, output).await?;
         }
-        AccountAction::List => list(&client, output).await?,
+        AccountAction::List => list(&cx, output).await?,
         AccountAction::Delete { accounts } => {
             let accounts = input::parse_all(&accounts, input::account)?;
             let mut batch = BatchResults::new(output, accounts.len());
@@ -198,17 +194,12 @@ pub async fn run(command: AccountCommand, output: Output) -> anyhow::Result<Exit
     Ok(Exit::Ok)
 }
 
-async fn list(client: &Client, output: Output) -> anyhow::Result<()> {
-    let mut accounts = BTreeSet::from_iter(client.list_accounts().await?);
-    let suspended = BTreeSet::from_iter(client.suspended_accounts().await?);
-    accounts.extend(suspended.iter().cloned());
-    let listed: Vec<_> = accounts
-        .iter()
-        .map(|name| AccountNameView { name: name.as_str(), suspended: suspended.contains(name) })
-        .collect();
-    let line = |view: &AccountNameView<'_>| {
-        format!("{}{}\n", printable(view.name), if view.suspended { "  (suspended)" } else { "" })
+async fn list(cx: &TaskContext, output: Output) -> anyhow::Result<()> {
+    let line = |entry: &AccountListEntry| {
+        let state = if entry.suspended { "  (suspended)" } else { "" };
+        format!("{}{state}\n", printable(entry.name.as_str()))
     };
+    let listed = ListAccounts {}.run(cx).await?.accounts;
     Ok(output.list(&listed, |listed| listed.iter().map(line).collect())?)
 }
 
@@ -227,28 +218,6 @@ async fn set_properties(
         update = keys.into_iter().fold(update, |update, key| update.remove(key));
     }
     update.set_all(properties).await
-}
-
-/// Creates an account, and returns whether it is new.
-async fn create(
-    client: &Client,
-    account: &AccountName,
-    properties: &Properties,
-    quota: Option<ByteSize>,
-) -> Result<bool, client::Error> {
-    let created = client.create_account(account).properties(properties.clone()).await?;
-    // An existing account keeps its properties, so do not let the user believe that the quota is set.
-    if let (false, Some(ByteSize(quota))) = (created, quota)
-        && quota_of(&client.show_account(account).await?) != Some(quota)
-    {
-        let message = format!(
-            "account {0} exists without this quota: change it with `cairn account set {0} --quota {quota}`",
-            printable(&model::text::shell_word(account.as_str()))
-        );
-        let error = model::Error::new(ErrorKind::AlreadyExists, Subject::Account, message);
-        return Err(client::Error::AlreadyExists(error));
-    }
-    Ok(created)
 }
 
 fn has_quota(properties: &Properties) -> bool {

@@ -5,7 +5,7 @@ pub mod key;
 use crate::command::common::local_changes::LocalChanges;
 use crate::{
     arguments::{ConnectionArgs, UserAction, UserCommand, UserSelector},
-    command::common::{input, missing, session},
+    command::common::{input, session},
     credentials,
     failure::{chain, usage},
     output::{Output, Table, printable, time},
@@ -13,44 +13,21 @@ use crate::{
 use anyhow::Context;
 use client::{
     Client, Credentials, UserKey, UserName,
-    admin::{Role, Suspension, User},
+    admin::{Role, Suspension},
+};
+use operate::tasks::{
+    Task, TaskContext,
+    users::{CreateUser, DeleteUser, GetUser, ListUsers, UpdateUser, UserView},
 };
 use operator::ClientExt;
 use serde::Serialize;
 use std::path::{Path, PathBuf};
 
-/// A user, for `--json`.
-#[derive(Serialize)]
-struct UserView<'a> {
-    user: &'a UserName,
-    account: Option<&'a str>,
-    role: Role,
-    created: u64,
-    changed: u64,
-    suspended: bool,
-    /// Whether the suspension is the user's own, or the account's.
-    suspension: Option<Suspension>,
-}
-
-impl<'a> UserView<'a> {
-    fn of(user: &'a User) -> Self {
-        Self {
-            user: &user.name,
-            account: user.name.account().map(|account| account.as_str()),
-            role: user.role,
-            created: user.created,
-            changed: user.changed,
-            suspended: user.suspension.is_some(),
-            suspension: user.suspension,
-        }
-    }
-
-    fn state(&self) -> &'static str {
-        match self.suspension {
-            None => "enabled",
-            Some(Suspension::Account) => "account suspended",
-            Some(_) => "suspended",
-        }
+fn state(view: &UserView) -> &'static str {
+    match view.suspension {
+        None => "enabled",
+        Some(Suspension::Account) => "account suspended",
+        Some(_) => "suspended",
     }
 }
 
@@ -80,7 +57,6 @@ pub async fn run(command: UserCommand, output: Output) -> anyhow::Result<()> {
         session::wait_for_credentials(&command.connection.access).await;
     }
     let session::AdminSession { client, addresses } = session::open_for_users(&command.connection)?;
-    let users = client.users();
     let own = own_credentials(&command.connection.access, &addresses);
     let is_change = matches!(command.action, UserAction::Set { .. } | UserAction::Delete { .. });
     let before =
@@ -97,10 +73,10 @@ pub async fn run(command: UserCommand, output: Output) -> anyhow::Result<()> {
                 check_is_new(file)?;
             }
             let supplied = key::read(key, &name, output).await?;
-            if create_account && let Some(account) = name.account() {
-                client.create_account(account).await?;
-            }
             let key = supplied.clone().unwrap_or_else(|| UserKey::generate(rand::random()));
+            let password = Some(key.reveal().to_owned());
+            let task = CreateUser { user: name.clone(), role, password, create_account };
+            let cx = TaskContext::log_in(client.clone()).await?;
             if let Some(file) = &out {
                 let addresses = with_members(&client, addresses).await?;
                 let credentials = Credentials::new(&addresses, &name, &key)
@@ -110,7 +86,7 @@ pub async fn run(command: UserCommand, output: Output) -> anyhow::Result<()> {
                     )
                     .with_s3_url(own.as_ref().and_then(|own| own.s3_url()).map(Into::into));
                 let credentials = credentials::in_current_format(credentials, &client, file);
-                create_with_file(&client, &credentials, role, file).await?;
+                create_with_file(&cx, task, &credentials, file).await?;
                 if role == Role::Operator
                     && command.connection.secret_file.is_some()
                     && let Err(error) = credentials::add_s3_key(&client, &name, file).await
@@ -118,21 +94,19 @@ pub async fn run(command: UserCommand, output: Output) -> anyhow::Result<()> {
                     output.note(&chain(&error));
                 }
             } else {
-                users.create(&name, role, &key).await?;
+                task.run(&cx).await?;
             }
             let printed_key = (supplied.is_none() && out.is_none()).then_some(&key);
             report("created", &name, Some(role), printed_key, out, output)?;
         }
         UserAction::List { account } => {
             let account = account.as_deref().map(input::account).transpose()?;
-            let users = users.list(account.as_ref()).await?;
-            missing::check_account(&client, account.as_ref().filter(|_| users.is_empty())).await?;
-            let views: Vec<_> = users.iter().map(UserView::of).collect();
-            output.list(&views, table)?;
+            let cx = TaskContext::log_in(client.clone()).await?;
+            output.list(&ListUsers { account }.run(&cx).await?.users, table)?;
         }
         UserAction::Show { selector } => {
-            let user = users.show(&parse_user_name(&selector)?).await?;
-            output.show(&UserView::of(&user), text)?;
+            let task = GetUser { user: parse_user_name(&selector)? };
+            output.show(&task.run(&TaskContext::log_in(client.clone()).await?).await?, text)?;
         }
         UserAction::Set { selector, role, key, new_key, suspension } => {
             let name = parse_user_name(&selector)?;
@@ -146,20 +120,15 @@ pub async fn run(command: UserCommand, output: Output) -> anyhow::Result<()> {
                     "nothing to set: pass --role, --new-password, --ask-password, --disable or --enable"
                 ));
             }
-            // In this order, a user is never enabled with a password or a role that is being replaced.
-            if suspended == Some(true) {
-                users.set_suspended(&name, true).await?;
-            }
-            if has_change {
-                users.change(&name, role, key).await?;
+            let password = key.map(|key| key.reveal().to_owned());
+            let task = UpdateUser { role, password, suspended, ..UpdateUser::of(name.clone()) };
+            if task.run(&TaskContext::log_in(client.clone()).await?).await?.account_is_suspended {
+                output.note("warning: the user stays locked out, because its account is suspended");
             }
             let verb = match suspended {
                 None => "changed",
                 Some(true) => "suspended",
-                Some(false) => {
-                    enable(&client, &name, output).await?;
-                    "enabled"
-                }
+                Some(false) => "enabled",
             };
             report(verb, &name, role, generated.as_ref(), None, output)?;
             if let (Some(own), Some(key)) = (&own, key)
@@ -171,7 +140,9 @@ pub async fn run(command: UserCommand, output: Output) -> anyhow::Result<()> {
         }
         UserAction::Delete { selector } => {
             let name = parse_user_name(&selector)?;
-            users.delete(&name).await?;
+            DeleteUser { user: name.clone() }
+                .run(&TaskContext::log_in(client.clone()).await?)
+                .await?;
             let view = DeletedUserView { user: &name, deleted: true };
             output.show(&view, |d| format!("deleted user {}", printable(&d.user.to_string())))?;
         }
@@ -207,14 +178,6 @@ fn check_is_new(file: &Path) -> Result<(), model::Error> {
     Err(model::Error::new(model::ErrorKind::AlreadyExists, model::Subject::Request, message))
 }
 
-async fn enable(client: &Client, name: &UserName, output: Output) -> anyhow::Result<()> {
-    client.users().set_suspended(name, false).await?;
-    if client.users().show(name).await?.suspension == Some(Suspension::Account) {
-        output.note("warning: the user stays locked out, because its account is suspended");
-    }
-    Ok(())
-}
-
 /// Adds the addresses of the other metadata nodes, so that the credentials file still works while the given nodes are
 /// down.
 async fn with_members(client: &Client, mut addresses: Vec<String>) -> anyhow::Result<Vec<String>> {
@@ -229,22 +192,17 @@ async fn with_members(client: &Client, mut addresses: Vec<String>) -> anyhow::Re
 
 /// Writes the credentials file before it creates the user, so that no user exists whose password is lost.
 async fn create_with_file(
-    client: &Client,
+    cx: &TaskContext,
+    task: CreateUser,
     new_credentials: &Credentials,
-    role: Role,
     file: &Path,
 ) -> anyhow::Result<()> {
     credentials::write(new_credentials, file)?;
-    let error =
-        match client.users().create(new_credentials.user(), role, new_credentials.key()).await {
-            Ok(()) => return Ok(()),
-            Err(error) => error,
-        };
-    let is_indeterminate = error.kind() == model::ErrorKind::Indeterminate;
+    let Err(error) = task.run(cx).await else { return Ok(()) };
+    let is_indeterminate = operate::failure::kind(&error) == model::ErrorKind::Indeterminate;
     if !is_indeterminate {
         std::fs::remove_file(file).with_context(|| format!("cannot remove {}", file.display()))?;
     }
-    let error = anyhow::Error::new(error);
     Err(if is_indeterminate {
         error
             .context(format!("{} was kept, because the user may have been created", file.display()))
@@ -299,7 +257,7 @@ fn report(
     Ok(())
 }
 
-fn table(views: &[UserView<'_>]) -> String {
+fn table(views: &[UserView]) -> String {
     let mut table = Table::new(&["USER", "ROLE", "CREATED", "CHANGED", "STATE"]);
     for view in views {
         table.row([
@@ -307,19 +265,19 @@ fn table(views: &[UserView<'_>]) -> String {
             view.role.to_string(),
             time::rfc3339(view.created),
             time::rfc3339(view.changed),
-            view.state().to_owned(),
+            state(view).to_owned(),
         ]);
     }
     table.render()
 }
 
-fn text(view: &UserView<'_>) -> String {
+fn text(view: &UserView) -> String {
     format!(
         "user     {}\naccount  {}\nrole     {}\nstate    {}\ncreated  {}\nchanged  {}\n",
         printable(&view.user.to_string()),
-        printable(view.account.unwrap_or("-")),
+        printable(view.account.as_ref().map_or("-", |account| account.as_str())),
         view.role,
-        view.state(),
+        state(view),
         time::rfc3339(view.created),
         time::rfc3339(view.changed),
     )

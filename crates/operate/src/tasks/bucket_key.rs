@@ -1,15 +1,10 @@
-//! `cairn key create --bucket`: the user and the policy of an access key that reaches only some buckets.
+//! The user and the policy of an access key that reaches only some buckets.
 
-use super::user;
-use crate::{
-    arguments::NewKey,
-    command::common::{input, missing},
-    failure::usage,
-    output::printable,
-};
-use client::{Client, Error, UserName, admin::AccessQuestion};
+use super::TaskContext;
+use crate::usage;
+use client::{Error, UserName, admin::AccessQuestion};
+use logging::printable;
 use model::{AccountName, Action, ContainerName, Identity, IdentityName, Right, Subject};
-use operator::ClientExt;
 use s3::access::{BucketAccess, bucket_key_policy};
 use serde_json::Value;
 
@@ -19,9 +14,12 @@ const APPLICATION_PREFIX: &str = "app-";
 /// The name of the inline policy that gives such a user all its rights.
 const USER_POLICY: &str = "buckets";
 
-/// A validated request for such a key.
-pub struct BucketKey {
-    pub user: UserName,
+/// More would not fit into a key's policy.
+const MAX_BUCKETS: usize = 100;
+
+/// A request for such a key.
+pub(super) struct BucketKey {
+    user: UserName,
     /// Whether Cairn has chosen the user, which may not exist yet.
     is_for_application: bool,
     buckets: Vec<ContainerName>,
@@ -29,85 +27,79 @@ pub struct BucketKey {
 }
 
 impl BucketKey {
-    /// Chooses the user, and checks that the buckets exist. `own_account` is the account of the credentials.
-    pub async fn plan(
-        client: &Client,
-        args: &NewKey,
-        own_account: AccountName,
+    /// Chooses the user, unless one is named.
+    pub(super) fn new(
+        cx: &TaskContext,
+        user: Option<UserName>,
+        account: Option<AccountName>,
+        mut buckets: Vec<ContainerName>,
+        access: BucketAccess,
     ) -> anyhow::Result<Self> {
-        let mut buckets = input::parse_all(&args.buckets, input::container)?;
         buckets.sort();
         buckets.dedup();
+        if buckets.len() > MAX_BUCKETS {
+            return Err(usage!("a key can name at most {MAX_BUCKETS} buckets"));
+        }
         for bucket in &buckets {
             s3::route::check_bucket_name(bucket.as_str()).map_err(|rule| {
                 let name = printable(bucket.as_str());
                 usage!("access keys are for S3, which cannot reach bucket {name}. {}", rule.message)
             })?;
         }
-        // The first call logs in.
-        client.cluster().cached_map().await?;
-        let caller = client.logged_in_user().filter(|user| user.role.is_of_account());
-        let selector = &args.selector;
-        let account = selector.account.as_deref().map(input::account).transpose()?;
-        let (user, is_for_application) = match caller {
-            _ if selector.name.is_some() || selector.user.is_some() => {
-                (user::parse_user_name(selector)?, false)
+        let (user, is_for_application) = match (user, &cx.caller) {
+            (Some(_), _) if account.is_some() => {
+                return Err(usage!(
+                    "the buckets are those of the user's account: leave account out"
+                ));
             }
-            Some(caller) => {
-                (UserName::new(Some(account.unwrap_or(own_account)), caller.name.user())?, false)
+            (Some(user), _) => (user, false),
+            (None, Some((caller, role))) if role.is_of_account() => {
+                (UserName::new(Some(cx.account_or_own(account)?), caller.user())?, false)
             }
             // An operator's key would reach every account if its policy were ever removed.
-            None => (application_user(account.unwrap_or(own_account), &buckets)?, true),
+            (None, _) => (application_user(cx.account_or_own(account)?, &buckets)?, true),
         };
-        let access = if args.read_only { BucketAccess::Read } else { BucketAccess::ReadWrite };
-        let key = Self { user, is_for_application, buckets, access };
-        key.check_buckets(client).await?;
-        Ok(key)
+        Ok(Self { user, is_for_application, buckets, access })
     }
 
-    /// Creates the application's user if it is missing, or else checks that the user has the key's rights. An
+    /// Checks the buckets, and returns the key's user and policy. Creates the application's user if it is missing. An
     /// existing user never gains a right, because somebody may know its password.
-    pub async fn prepare_user(&self, client: &Client) -> anyhow::Result<()> {
-        if self.is_for_application {
-            // A member whose password nobody knows. It may write, because the next key may not be read-only.
-            let mut user = Identity::new(IdentityName::of_user(&self.user));
-            let policy = policy_for(&self.buckets, BucketAccess::ReadWrite)?;
-            user.inline_policies.insert(USER_POLICY.to_owned(), format!("{policy:#}"));
-            match client.iam().create_user(&user).await {
-                Err(Error::AlreadyExists(_)) => {}
-                created => return Ok(created.map(drop)?),
-            }
+    pub(super) async fn prepare(
+        self,
+        cx: &TaskContext,
+    ) -> anyhow::Result<(UserName, Option<String>)> {
+        self.check_buckets(cx).await?;
+        if !(self.is_for_application && self.create_user(cx).await?) {
+            self.check_rights(cx).await?;
         }
-        self.check_rights(client).await
+        Ok((self.user, Some(format!("{:#}", policy_for(&self.buckets, self.access)?))))
     }
 
-    /// The key's own policy.
-    pub fn policy(&self) -> anyhow::Result<String> {
-        Ok(format!("{:#}", policy_for(&self.buckets, self.access)?))
-    }
-
-    /// What the key may do, as a sentence.
-    pub fn text(&self) -> String {
-        let verbs = match self.access {
-            BucketAccess::Read => "list and read",
-            BucketAccess::ReadWrite => "list, read, write and delete",
-        };
-        let names = Vec::from_iter(self.buckets.iter().map(ContainerName::as_str));
-        format!("The key can only {verbs} objects in {}.", names.join(", "))
+    /// Creates a member whose password nobody knows, and returns false if it exists. It may write, because the next key
+    /// may not be read-only.
+    async fn create_user(&self, cx: &TaskContext) -> anyhow::Result<bool> {
+        let mut user = Identity::new(IdentityName::of_user(&self.user));
+        let policy = policy_for(&self.buckets, BucketAccess::ReadWrite)?;
+        user.inline_policies.insert(USER_POLICY.to_owned(), format!("{policy:#}"));
+        match cx.client.iam().create_user(&user).await {
+            Err(Error::AlreadyExists(_)) => Ok(false),
+            created => Ok(created.map(|_| true)?),
+        }
     }
 
     /// A mistyped name would give a key that reaches nothing.
-    async fn check_buckets(&self, client: &Client) -> anyhow::Result<()> {
-        let account = match self.user.account() {
-            Some(account) => account.clone(),
-            None => model::DEFAULT_ACCOUNT.parse()?,
-        };
+    async fn check_buckets(&self, cx: &TaskContext) -> anyhow::Result<()> {
+        let account = cx.account_or_own(self.user.account().cloned())?;
         for bucket in &self.buckets {
-            match client.show_container(&account, bucket).await {
+            match cx.client.show_container_with_role(&account, bucket).await {
                 Err(Error::NoSuchContainer(_) | Error::NoSuchAccount(_)) => {
-                    let advice = missing::advice(client, &account, bucket).await;
-                    let message = format!("no such bucket: {bucket} in account {account}{advice}");
+                    let message = format!("no such bucket: {bucket} in account {account}");
                     return Err(model::Error::not_found(Subject::Container, message).into());
+                }
+                Ok((_, role)) if role.replica && self.access == BucketAccess::ReadWrite => {
+                    return Err(usage!(
+                        "bucket {bucket} is a read-only replica: make the key read-only"
+                    ));
                 }
                 // A user who may only upload cannot look at the bucket.
                 Ok(_) | Err(Error::Denied(_)) => {}
@@ -117,17 +109,17 @@ impl BucketKey {
         Ok(())
     }
 
-    /// As in the console, a role that has the rights is enough, because a `Deny` may depend on the request.
-    async fn check_rights(&self, client: &Client) -> anyhow::Result<()> {
+    /// A role that has the rights is enough, because a `Deny` may depend on the request.
+    async fn check_rights(&self, cx: &TaskContext) -> anyhow::Result<()> {
         let (right, action, verb, advice) = match self.access {
             BucketAccess::Read => (Right::Read, Action::GetObject, "read", ""),
             BucketAccess::ReadWrite => {
-                (Right::Write, Action::PutObject, "write", "add --read-only, or ")
+                (Right::Write, Action::PutObject, "write", "make the key read-only, or ")
             }
         };
-        let role = match client.logged_in_user() {
-            Some(caller) if caller.name == self.user => caller.role,
-            _ => client.users().show(&self.user).await?.role,
+        let role = match &cx.caller {
+            Some((caller, role)) if *caller == self.user => *role,
+            _ => cx.client.users().show(&self.user).await?.role,
         };
         if role.reach() >= right {
             return Ok(());
@@ -136,7 +128,7 @@ impl BucketKey {
             let mut question =
                 AccessQuestion::new(IdentityName::of_user(&self.user), action.name());
             question.resource = Some(format!("{bucket}/*"));
-            if !client.iam().check(question).await?.allowed {
+            if !cx.client.iam().check(question).await?.allowed {
                 return Err(usage!(
                     "{} may not {verb} everywhere in bucket {bucket}, and a key never has more \
                      rights than its user: {advice}name another user",
@@ -148,7 +140,7 @@ impl BucketKey {
     }
 }
 
-/// The policy of the console's keys for one bucket, with the statements of all buckets.
+/// One policy with the statements of all buckets.
 fn policy_for(buckets: &[ContainerName], access: BucketAccess) -> anyhow::Result<Value> {
     let mut policy = Value::Null;
     let mut statements = Vec::new();
@@ -160,7 +152,7 @@ fn policy_for(buckets: &[ContainerName], access: BucketAccess) -> anyhow::Result
     Ok(policy)
 }
 
-/// The buckets of a key's policy, if that is exactly what `--bucket` or the console writes.
+/// The buckets of a key's policy, if that is exactly the policy of a key for buckets.
 pub fn describe_policy(text: &str) -> Option<String> {
     let policy: Value = serde_json::from_str(text).ok()?;
     let resources = policy["Statement"].as_array()?.iter().map(|it| it["Resource"].as_str());
