@@ -108,11 +108,6 @@ impl<'a> UserBucket<'a> {
         Ok(Self { request, caller, container, role, settings })
     }
 
-    /// The same bucket with the rights of another user.
-    pub fn for_caller(self, caller: S3Caller) -> Self {
-        Self { caller, ..self }
-    }
-
     /// Whether the user may do an action.
     pub fn may(&self, action: Action, scope: Scope<'_>) -> bool {
         if self.role.replica && is_rejected_by_replica(action) {

@@ -164,6 +164,18 @@ fn is_outage(error: &client::Error) -> bool {
         && error.is(ErrorCause::LeaderUnresponsive(PartitionId::DIRECTORY))
 }
 
+/// The error of a task.
+impl From<anyhow::Error> for ConsoleError {
+    fn from(error: anyhow::Error) -> Self {
+        match error.downcast::<client::Error>() {
+            Ok(error) => error.into(),
+            Err(error) => {
+                Self::new(operate::failure::kind(&error), &operate::failure::chain(&error))
+            }
+        }
+    }
+}
+
 impl From<model::Error> for ConsoleError {
     fn from(error: model::Error) -> Self {
         Self::new(error.kind, &client::Error::from(error))

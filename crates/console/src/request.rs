@@ -15,6 +15,7 @@ use gateway::{
 };
 use http::{HeaderMap, Uri};
 use model::{Action, DEFAULT_ACCOUNT, Right};
+use operate::tasks::{Task, TaskContext};
 use operator::{ClientExt, Cluster};
 use s3::{
     access::{AccessRequest, ConditionContext, ServiceRequest, decide, decide_not_denied},
@@ -284,15 +285,19 @@ impl UserRequest {
         Ok(is_new)
     }
 
-    /// Evicts the cached users and keys after a change that may have been made.
-    pub fn after_identity_change(
-        &self,
-        result: std::result::Result<(), client::Error>,
-    ) -> Result<()> {
-        if !matches!(result, Err(client::Error::Denied(_))) {
+    /// Runs a task that changes users or keys, with the user's rights. Then evicts the cached ones, because even a failed
+    /// change may have been made.
+    pub async fn run<T: Task>(&self, task: T) -> Result<T::View> {
+        let context = TaskContext {
+            client: self.client().clone(),
+            env: self.gateway.env.clone(),
+            caller: Some((self.user.name.clone(), self.user.role)),
+        };
+        let result = Box::pin(task.run(&context)).await.map_err(ConsoleError::from);
+        if !result.as_ref().is_err_and(|error| error.kind == ErrorKind::Denied) {
             self.gateway.invalidate_identities(self.user.name.account());
         }
-        Ok(result?)
+        result
     }
 
     /// The shared cluster report. Only for operators and viewers.

@@ -15,11 +15,15 @@ use crate::{
 use askama::Template;
 use audit::Event;
 use client::{
-    AccessKeyId, ErrorKind, SecretKey, UserName,
+    AccessKeyId, ErrorKind, UserName,
     admin::{AccessKey, Role, Suspension, User},
 };
 use iam::sts::assume;
 use model::{Action, Right};
+use operate::tasks::{
+    bucket_key::describe_policy,
+    keys::{CreateKey, DeleteKey, KeyView, UpdateKey},
+};
 use s3::sts::TemporaryKey;
 
 /// The number of users per page.
@@ -50,12 +54,15 @@ struct UserRow {
 #[template(path = "keys.html")]
 struct KeyList {
     create: String,
+    new_id: AccessKeyId,
     bucket_key: String,
     keys: Vec<KeyRow>,
 }
 
 struct KeyRow {
     key: AccessKey,
+    /// The buckets that the key is limited to.
+    buckets: Option<String>,
     created: String,
     expires: Option<String>,
     has_expired: bool,
@@ -158,6 +165,7 @@ pub async fn render_key_list(request: &UserRequest, user: &UserName) -> Result<M
     let action = |id: &str| link("key", &[("user", &user.to_string()), ("id", id)]);
     let keys = Box::pin(request.client().access_keys().list(Some(user))).await?;
     let row = |key: AccessKey| KeyRow {
+        buckets: key.policy.as_deref().and_then(describe_policy),
         created: timestamp(key.created),
         expires: key.expires.map(timestamp_seconds),
         last_used: key.last_used.map(timestamp_seconds),
@@ -167,21 +175,53 @@ pub async fn render_key_list(request: &UserRequest, user: &UserName) -> Result<M
     };
     Ok(Markup::of(&KeyList {
         create: action(""),
+        new_id: new_key_id(request),
         bucket_key: link("bucket-key", &[("user", &user.to_string())]),
         keys: keys.into_iter().map(row).collect(),
     }))
 }
 
-/// Creates an access key.
-async fn create_access_key(
+/// The ID for the key that a form will create. A form that is sent twice thus creates one key.
+fn new_key_id(request: &UserRequest) -> AccessKeyId {
+    AccessKeyId::generate(request.gateway.env.random_bytes())
+}
+
+/// Creates an access key, with the ID in the form.
+async fn create_key(request: &UserRequest, task: CreateKey) -> Result<KeyView> {
+    let access_key = request.optional::<AccessKeyId>("new_id")?;
+    // Only the command line lets users choose an ID.
+    if access_key.as_ref().is_some_and(|id| !id.is_generated()) {
+        return Err(ConsoleError::invalid("the form is malformed: start again"));
+    }
+    match (request.run(CreateKey { access_key: access_key.clone(), ..task }).await, access_key) {
+        (Err(error), Some(id)) if error.kind == ErrorKind::AlreadyExists => {
+            let text = format!(
+                "this form has already created the key {id}, whose secret is shown only once. If you \
+                 have not seen the secret, delete that key and create another"
+            );
+            Err(ConsoleError::new(ErrorKind::Conflict, &text))
+        }
+        (result, _) => result,
+    }
+}
+
+/// Shows the secret of a new key.
+fn show_new_key(
     request: &UserRequest,
-    user: &UserName,
-) -> Result<(AccessKeyId, SecretKey)> {
-    let env = &request.gateway.env;
-    let (id, secret) =
-        (AccessKeyId::generate(env.random_bytes()), SecretKey::generate(env.random_bytes()));
-    Box::pin(request.client().access_keys().create(user, &id, &secret, None)).await?;
-    Ok((id, secret))
+    key: &KeyView,
+    bucket: &str,
+    limits: Option<Markup>,
+) -> HandlerResult {
+    let page = NewAccessKeyPage {
+        user: name(&key.user.to_string()),
+        id: key.access_key.as_str(),
+        secret: key.secret_key.as_deref().unwrap_or_default(),
+        url: &s3_url(request),
+        region: &request.gateway.config.s3.region,
+        bucket,
+        limits,
+    };
+    reply::page(Section::Access, "New access key", &page)
 }
 
 fn s3_url(request: &UserRequest) -> String {
@@ -207,29 +247,27 @@ pub async fn temporary_key(request: &UserRequest) -> HandlerResult {
 
 /// Creates, disables, enables or deletes an access key.
 pub async fn change_key(request: &UserRequest) -> HandlerResult {
-    let (user, keys) = (request.required::<UserName>("user")?, request.client().access_keys());
-    let changed = match request.text("do") {
+    let user = request.required::<UserName>("user")?;
+    match request.text("do") {
         "create" => {
-            let (id, secret) = create_access_key(request, &user).await?;
-            let url = s3_url(request);
-            let (user, region) = (name(&user.to_string()), &request.gateway.config.s3.region);
-            let key = NewAccessKeyPage {
-                user,
-                id: id.as_str(),
-                secret: secret.reveal(),
-                url: &url,
-                region,
-                bucket: "",
-                limits: None,
-            };
-            return reply::page(Section::Access, "New access key", &key);
+            let task = CreateKey { user: Some(user.clone()), ..CreateKey::default() };
+            return show_new_key(request, &create_key(request, task).await?, "", None);
         }
         action @ ("on" | "off") => {
-            keys.update(&request.required("id")?, Some(action == "on"), None).await
+            let task = UpdateKey {
+                access_key: request.required("id")?,
+                enabled: Some(action == "on"),
+                policy: None,
+                no_policy: false,
+                expires: None,
+                no_expires: false,
+            };
+            request.run(task).await?;
         }
-        "delete" => keys.delete(&request.required("id")?).await,
+        "delete" => {
+            request.run(DeleteKey { access_key: request.required("id")? }).await?;
+        }
         _ => return Err(ConsoleError::invalid("the form has no valid action")),
-    };
-    request.after_identity_change(changed)?;
+    }
     reply::redirect(&if user == request.user.name { "access".to_owned() } else { user_link(&user) })
 }

@@ -1,7 +1,7 @@
 //! The page of one user, for operators.
 
 use crate::{
-    failure::{AtField, ConsoleError},
+    failure::{AtField, ConsoleError, Result},
     markup::{Markup, name},
     navigation::Section,
     pages::{
@@ -12,7 +12,11 @@ use crate::{
     request::UserRequest,
 };
 use askama::Template;
-use client::{UserKey, UserName, admin::Role};
+use client::{
+    ErrorKind, UserKey, UserName,
+    admin::{Role, Suspension},
+};
+use operate::tasks::users::{ChangedUser, CreateUser, DeleteUser, UpdateUser};
 
 #[derive(Template)]
 #[template(path = "user.html")]
@@ -22,6 +26,9 @@ struct UserPage {
     role: Role,
     roles: Vec<(Role, &'static str)>,
     suspension: Option<&'static str>,
+    /// Whether the suspension is the user's own.
+    is_suspended: bool,
+    revision: u64,
     is_self: bool,
     keys: Markup,
     links: Markup,
@@ -47,6 +54,8 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
             .filter(|(role, _)| user.name.check_role(*role).is_ok())
             .collect(),
         suspension: user.suspension.map(suspension_label),
+        is_suspended: user.suspension == Some(Suspension::User),
+        revision: user.revision,
         is_self: user.name == request.user.name,
         keys: render_key_list(request, &user.name).await?,
         links: share::links::render(request, &user.name).await?,
@@ -56,47 +65,64 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
 
 /// Creates, changes or deletes a user.
 pub async fn change(request: &UserRequest) -> HandlerResult {
-    let (user, users) =
-        (request.text("user").trim().parse::<UserName>().at("user")?, request.client().users());
-    let (action, key) = (request.text("do"), UserKey::generate(request.gateway.env.random_bytes()));
-    let changed = match action {
-        "role" | "delete" if user == request.user.name => {
+    let user = request.text("user").trim().parse::<UserName>().at("user")?;
+    let unchanged = UpdateUser::of(user.clone());
+    let update = match request.text("do") {
+        "role" | "suspend" | "delete" if user == request.user.name => {
             return Err(ConsoleError::invalid(
                 "you would lock yourself out: ask another operator to do this",
             ));
         }
         "create" => {
-            let role = request.required("role")?;
-            user.check_role(role).at("user")?;
-            if request.text("new_account") == "on"
-                && let Some(account) = user.account()
-            {
-                request.client().create_account(account).await.at("user")?;
-            }
-            users.create(&user, role, &key).await
+            let task = CreateUser {
+                user,
+                role: request.required("role")?,
+                password: chosen_password(request)?,
+                create_account: request.text("new_account") == "on",
+            };
+            return show_change(request.run(task).await.at("user")?);
         }
-        "key" => users.change(&user, None, Some(&key)).await,
-        "role" => users.change(&user, Some(request.required("role")?), None).await,
-        "delete" => users.delete(&user).await,
+        "delete" => {
+            request.run(DeleteUser { user }).await?;
+            return reply::redirect("access");
+        }
+        "key" => {
+            check_not_repeated(request, &user).await?;
+            let password = chosen_password(request)?;
+            UpdateUser { new_password: password.is_none(), password, ..unchanged }
+        }
+        "role" => UpdateUser { role: Some(request.required("role")?), ..unchanged },
+        "suspend" => UpdateUser { suspended: Some(true), ..unchanged },
+        "enable" => UpdateUser { suspended: Some(false), ..unchanged },
         _ => return Err(ConsoleError::invalid("the form has no valid action")),
     };
-    let result = request.after_identity_change(changed);
-    // Only the form for a new user has a field for the name.
-    if action == "create" {
-        result.at("user")?
-    } else {
-        result?
+    show_change(request.run(update).await?)
+}
+
+/// `None` if the field is empty, which asks for a random password.
+fn chosen_password(request: &UserRequest) -> Result<Option<String>> {
+    let Some(password) = request.optional::<UserKey>("password")? else { return Ok(None) };
+    password.check_new().at("password")?;
+    if password.reveal() != request.text("password_again") {
+        return Err(ConsoleError::invalid("the two passwords differ").at("password_again"));
     }
-    match action {
-        "role" => reply::redirect(&user_link(&user)),
-        "delete" => reply::redirect("access"),
-        _ => {
-            let page = NewPasswordPage {
-                name: name(&user.to_string()),
-                key: key.reveal(),
-                next: user_link(&user),
-            };
-            reply::page(Section::Access, "New password", &page)
-        }
+    Ok(Some(password.reveal().to_owned()))
+}
+
+/// A reload of the page with a new password must not replace that password.
+async fn check_not_repeated(request: &UserRequest, user: &UserName) -> Result<()> {
+    let Some(revision) = request.optional::<u64>("revision")? else { return Ok(()) };
+    if Box::pin(request.client().users().show(user)).await?.revision == revision {
+        return Ok(());
     }
+    let text =
+        "the password or the role has changed since this form was shown, so nothing was done";
+    Err(ConsoleError::new(ErrorKind::Conflict, text))
+}
+
+/// Shows a generated password, or else the user's page.
+fn show_change(ChangedUser { user, password, .. }: ChangedUser) -> HandlerResult {
+    let Some(key) = &password else { return reply::redirect(&user_link(&user)) };
+    let page = NewPasswordPage { name: name(&user.to_string()), key, next: user_link(&user) };
+    reply::page(Section::Access, "New password", &page)
 }
