@@ -60,6 +60,8 @@ pub struct Config {
     pub console: Option<ConsoleConfig>,
     /// The key pair that logs in to the console as an operator, if any. It changes with its files.
     pub operator_pair: Option<Arc<Mutex<OperatorPair>>>,
+    /// Signs the tokens with which the admin API acts for its callers. Without it, that API denies every call.
+    pub user_tokens: Option<transport::TokenKey>,
 }
 
 /// The user of the access key in a daemon's variables.
@@ -314,6 +316,7 @@ impl Default for Config {
             oidc: Vec::new(),
             console: None,
             operator_pair: None,
+            user_tokens: None,
         }
     }
 }

@@ -51,4 +51,6 @@ pub use objects::{
     shared::level::NotReadyError,
 };
 pub use public::public_apis;
-pub use serve::{ConsoleHandler, Handlers, IamHandler, ListenerKind, serve, serve_tcp};
+pub use serve::{
+    ApiHandler, ConsoleHandler, Handlers, ListenerKind, MinioHandler, serve, serve_tcp,
+};

@@ -16,7 +16,7 @@ use crate::{
     s3::{self, site::ReplicaApi},
     swift,
 };
-use ::s3::route::OtherApi;
+use ::s3::route::{MinioCall, OtherApi};
 use boxed::boxed;
 use futures::future::BoxFuture;
 use http::{Request, Response, StatusCode, header::ORIGIN};
@@ -43,15 +43,27 @@ pub enum ListenerKind {
 /// The APIs whose crates build on this one.
 pub struct Handlers {
     /// IAM and STS, on the S3 listener.
-    pub iam: IamHandler,
+    pub iam: ApiHandler,
+    /// The admin API, on the S3 listener.
+    pub admin: ApiHandler,
+    /// MinIO's admin API, on the S3 listener.
+    pub minio_admin: MinioHandler,
     /// The replica API, on the S3 listener.
     pub replica_api: ReplicaApi,
     /// Only the console's listener needs this one.
     pub console: Option<ConsoleHandler>,
 }
 
-/// Answers the calls of IAM and STS.
-pub type IamHandler = for<'a> fn(
+/// Answers a call of MinIO's admin API.
+pub type MinioHandler = for<'a> fn(
+    &'a Gateway,
+    &'a RequestInfo,
+    MinioCall,
+    Request<RequestBody>,
+) -> BoxFuture<'a, Response<transport::Body>>;
+
+/// Answers the calls of an API beside S3.
+pub type ApiHandler = for<'a> fn(
     &'a Gateway,
     &'a RequestInfo,
     Request<RequestBody>,
@@ -90,7 +102,7 @@ pub async fn serve(
     shutdown: impl Future<Output = ()>,
     drain_timeout: Duration,
 ) {
-    let Handlers { iam, replica_api, console } = handlers;
+    let Handlers { iam, admin, minio_admin, replica_api, console } = handlers;
     let config = &gateway.config;
     let protocol = match kind {
         ListenerKind::Swift | ListenerKind::Cdn => Protocol::Swift,
@@ -143,6 +155,10 @@ pub async fn serve(
                                 cors.apply(origin.as_ref(), response.headers_mut());
                             }
                             response
+                        }
+                        Some(OtherApi::Admin) => admin(&gateway, &info, request).await,
+                        Some(OtherApi::Minio(call)) => {
+                            minio_admin(&gateway, &info, call, request).await
                         }
                         other => {
                             Box::pin(s3::serve::handle(

@@ -205,8 +205,9 @@ impl GatewaySection {
             vaults: vault::resolve(vaults)?,
             // The daemon opens the file.
             audit: default.audit,
-            // Set later: the console needs the cluster's keys.
+            // Set later: these need the cluster's keys.
             console: None,
+            user_tokens: None,
             // Set later, from the declarations.
             operator_pair: None,
             // The port is filled in once the listener is bound.

@@ -224,6 +224,7 @@ impl GatewayTasks {
             swift_port: port(ListenerKind::Swift),
             keys: keys.clone(),
         });
+        settings.user_tokens = Some(keys.tokens.clone());
         Gateway::new(settings, client, keys.gateway.clone(), seams)
     }
 
@@ -255,7 +256,13 @@ impl GatewayTasks {
         for (api, listener) in self.listeners {
             let stopped = Box::pin(stop.wait());
             let console = (api == ListenerKind::Console).then(console::handler);
-            let handlers = Handlers { iam: iam::handle, replica_api: sites::REPLICA_API, console };
+            let handlers = Handlers {
+                iam: iam::handle,
+                admin: operate::api::handle,
+                minio_admin: iam::minio::handle,
+                replica_api: sites::REPLICA_API,
+                console,
+            };
             tasks.spawn(gateway::serve_tcp(
                 gateway.clone(),
                 api,

@@ -267,8 +267,13 @@ impl Machine {
         let links = self.watch_links(context, Some(client.clone()));
         let gateway = Gateway::new(config, client, context.keys().gateway, dependencies);
         let serve = |protocol, listener| {
-            let handlers =
-                Handlers { iam: iam::handle, replica_api: sites::REPLICA_API, console: None };
+            let handlers = Handlers {
+                iam: iam::handle,
+                admin: operate::api::handle,
+                minio_admin: iam::minio::handle,
+                replica_api: sites::REPLICA_API,
+                console: None,
+            };
             gateway::serve(gateway.clone(), protocol, handlers, listener, pending(), Duration::ZERO)
         };
         let swift =

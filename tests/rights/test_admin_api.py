@@ -1,0 +1,185 @@
+"""The admin API has the decisions of the command line, and only for admin keys."""
+
+import json
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from support.data import unique
+from support.store import User
+
+PATH = "/_cairn/admin/v1/"
+ROLES = ["operator", "viewer", "reseller", "admin", "writer", "reader", "member"]
+DENY = json.dumps({"Version": "2012-10-17", "Statement": [
+    {"Effect": "Deny", "Action": ["cairn:*", "iam:*", "s3:*"], "Resource": "*"}]})
+
+
+@pytest.fixture(scope="module")
+def store(start):
+    return start("--audit-file", "audit.log")
+
+
+@pytest.fixture(scope="module")
+def operator(store):
+    return User(store, "operator").with_new_key("--admin")
+
+
+def call(user, operation, status=200, /, **fields):
+    response = user.send("POST", PATH + operation, json.dumps(fields))
+    assert response.status == status, response
+    return json.loads(response.body)
+
+
+def test_a_team_gets_a_quota_a_user_and_a_key(store, operator):
+    assert call(operator, "CreateAccount", account="team", quota=1000)["created"]
+    assert not call(operator, "CreateAccount", account="team", quota=1000)["created"]
+    assert call(operator, "CreateAccount", 409, account="team", quota=5)["error"]["kind"] == "already_exists"
+    password = call(operator, "CreateUser", user="team:ann", role="admin")["password"]
+    key = call(operator, "CreateKey", user="team:ann")
+    ann = User(store, "team:ann", password, key["access_key"], key["secret_key"])
+    assert call(operator, "CreateBucket", account="team", bucket="plans")["created"]
+    ann.s3.put_object(Bucket="plans", Key="small", Body=b"data")
+    assert ann.send("PUT", "/plans/large", bytes(2000)).status == 403
+    assert ann.swift.get_object("plans", "small")[1] == b"data"
+    assert call(operator, "UpdateBucket", account="team", bucket="plans", quota=7)["quota_bytes"] == 7
+    assert call(operator, "GetBucket", account="team", bucket="plans")["sizes"]["current_bytes"] == 4
+    assert call(operator, "UpdateAccount", account="team", no_quota=True)["quota"] is None
+    assert call(operator, "ListBuckets", account="team")["buckets"] == ["plans"]
+    assert call(operator, "ListUsers", account="team")["users"] == store.rows("user", "list", "--account", "team")
+    call(operator, "ListUsers", 404, account="taem")
+
+    lines = map(json.loads, Path(store.directory, "audit.log").read_text().splitlines())
+    [line] = [line for line in lines if line.get("action") == "cairn:PutUser" and "team:ann" in str(line)]
+    assert (line["user"], line["key"]) == ("operator", operator.access_key)
+
+
+def test_only_an_admin_key_without_a_policy_is_admitted(store, operator):
+    narrowed = operator.with_new_key("--admin")
+    everything = json.dumps({"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "*", "Resource": "*"}]})
+    store.cairn("key", "set", narrowed.access_key, "--policy", "-", input=everything.encode())
+    wrong_secret = User(store, "operator", None, operator.access_key, "not the secret")
+    for user in operator.with_new_key(), operator.with_new_key(policy=everything), narrowed, wrong_secret, store.anonymous:
+        assert call(user, "ListUsers", 403)["error"]["kind"] == "denied"
+
+    changed = operator.request("POST", PATH + "CreateAccount", '{"account": "one"}')
+    changed.body = b'{"account": "two"}'
+    assert changed.send().status == 403
+    disabled = operator.with_new_key("--admin")
+    call(disabled, "UpdateKey", access_key=disabled.access_key, enabled=False)
+    call(disabled, "ListUsers", 403)
+
+
+def test_a_key_that_expires_cannot_outlast_itself(operator):
+    expiring = operator.with_new_key("--admin", "--expires", "1h")
+    call(expiring, "ListKeys")
+    call(expiring, "UpdateKey", 403, access_key=expiring.access_key, no_expires=True)
+    call(expiring, "CreateKey", 403, user="operator", admin=True)
+    call(expiring, "UpdateUser", 403, user="operator", new_password=True)
+
+
+def test_bad_requests_name_their_fault(operator):
+    assert "qouta" in call(operator, "CreateAccount", 400, account="a", qouta=1)["error"]["message"]
+    assert "seconds" in call(operator, "CreateKey", 400, user="operator", expires=4102444800000)["error"]["message"]
+    call(operator, "CreateKey", 400, user="operator", admin=True, buckets=["photos"])
+    call(operator, "UpdateAccount", 400, account="default", quota=1, no_quota=True)
+    call(operator, "Unknown", 404)
+    assert operator.send("GET", PATH + "GetStatus").status == 405
+    assert operator.send("POST", PATH + "Apply", " " * (2 << 20)).status == 400
+
+
+def test_apply_takes_values_and_nothing_of_the_server(store, operator):
+    def declaring(secret):
+        return f"[account.shop.user.app]\nbase_role = 'writer'\n[account.shop.user.app.keys.shop-key]\nsecret = {secret}"
+
+    Path(store.directory, "servers-file").write_text("a secret of the server")
+    for secret in "{ env = 'CAIRN_LISTEN' }", "{ file = 'servers-file' }", f"{{ file = '{store.directory}/servers-file' }}":
+        assert "declarations:4" in call(operator, "Apply", 400, declarations=declaring(secret))["error"]["message"]
+    many = "[account.shop.user.app.keys]\n" + "".join(f"key{number}.policy_file = 'p'\n" for number in range(100))
+    assert "4 MiB" in call(operator, "Apply", 400, declarations=many, files={"p": " " * 100_000})["error"]["message"]
+    request = {"declarations": declaring("{ env = 'SECRET' }"), "variables": {"SECRET": "the shop's secret"}}
+    planned = call(operator, "Apply", plan=True, **request)["steps"]
+    assert [step["kind"] for step in planned] == ["account", "user", "key"]
+    call(operator, "GetAccount", 404, account="shop")
+    assert call(operator, "Apply", **request)["steps"] == planned
+    assert call(operator, "Apply", declarations=declaring("{ file = 'f' }"), files={"f": "the shop's secret\n"})["steps"] == []
+    User(store, "shop:app", None, "shop-key", "the shop's secret").bucket()
+
+
+def cases(store, operator):
+    """For each operation, a request and the same command. Each has subjects of its own, so that both can succeed."""
+    def user():
+        return call(operator, "CreateUser", user=f"main:{unique('user')}", role="reader", password=None)["user"]
+
+    def key():
+        return call(operator, "CreateKey", user="main:admin")["access_key"]
+
+    def account():
+        return call(operator, "CreateAccount", account=unique("account"))["account"]
+
+    def bucket():
+        return call(operator, "CreateBucket", account="main", bucket=unique("bucket"))["bucket"]
+
+    def in_main(name):
+        return {"account": "main", "bucket": name}
+
+    text = "[account.main]"
+    Path(store.directory, "apply.toml").write_text(text)
+    return {
+        "GetStatus": ({}, "status"),
+        "GetUsage": ({"account": "main"}, "usage --account main"),
+        "ListAccounts": ({}, "account list"),
+        "GetAccount": ({"account": "main"}, "account show main"),
+        "CreateAccount": ({"account": unique("a")}, f"account create {unique('a')}"),
+        "UpdateAccount": ({"account": "main", "quota": 1 << 40}, "account set main --quota 1TiB"),
+        "DeleteAccount": ({"account": account()}, f"account delete {account()}"),
+        "ListUsers": ({}, "user list"),
+        "GetUser": ({"user": "main:admin"}, "user show main:admin"),
+        "CreateUser": ({"user": f"main:{unique('u')}", "role": "reader"}, f"user create main:{unique('u')} --role reader"),
+        "UpdateUser": ({"user": user(), "suspended": True}, f"user set {user()} --disable"),
+        "DeleteUser": ({"user": user()}, f"user delete {user()}"),
+        "ListKeys": ({"user": "main:admin"}, "key list main:admin"),
+        "CreateKey": ({"user": user()}, f"key create {user()}"),
+        "UpdateKey": ({"access_key": key(), "enabled": False}, f"key set {key()} --disable"),
+        "DeleteKey": ({"access_key": key()}, f"key delete {key()}"),
+        "ListBuckets": ({"account": "main"}, "bucket list -a main"),
+        "GetBucket": (in_main(bucket()), f"bucket show -a main {bucket()}"),
+        "CreateBucket": (in_main(unique("bucket")), f"bucket create -a main {unique('bucket')}"),
+        "UpdateBucket": (in_main(bucket()) | {"quota": 5}, f"bucket set -a main {bucket()} --quota 5"),
+        "DeleteBucket": (in_main(bucket()), f"bucket delete -a main {bucket()}"),
+        "Apply": ({"declarations": text}, f"apply {store.directory}/apply.toml"),
+    }
+
+
+@pytest.mark.parametrize("is_denied", [False, True])
+@pytest.mark.parametrize("role", ROLES)
+def test_each_operation_is_decided_as_on_the_command_line(store, operator, main, role, is_denied):
+    has_account = role not in ("operator", "viewer", "reseller")
+    name = "main:" * has_account + unique(role)
+    credentials = f"{store.directory}/{name}.toml"
+    store.cairn("user", "create", name, "--role", role, "--out", credentials)
+    caller = User(store, name).with_new_key("--admin")
+    if is_denied:
+        store.cairn("iam", "policy", "put", "main:" * has_account + "deny", "-", input=DENY.encode())
+        store.cairn("iam", "user", "set", name, "--attach", "deny")
+    requests = cases(store, operator)
+    documented = json.loads(store.anonymous.send("GET", PATH + "openapi.json").body)["paths"]
+    assert documented.keys() == {PATH + operation for operation in requests}
+
+    over_http, by_command = {}, {}
+    for operation, (fields, command) in requests.items():
+        status = caller.send("POST", PATH + operation, json.dumps(fields)).status
+        over_http[operation] = {200: "allowed", 403: "denied", 404: "hidden"}.get(status, status)
+        done = subprocess.run([store.binary, *command.split()], env={"CAIRN_CREDENTIALS": credentials}, capture_output=True)
+        by_command[operation] = {0: "allowed", 4: "denied", 5: "hidden"}.get(done.returncode, done.stderr)
+    assert over_http == by_command
+    allowed = {operation for operation, decision in over_http.items() if decision == "allowed"}
+    if is_denied:
+        assert not allowed
+    elif role == "operator":
+        assert allowed == requests.keys()
+    elif role == "viewer":
+        assert allowed == {"GetStatus", "GetUsage", "ListAccounts", "GetAccount", "ListKeys", "ListBuckets"}
+    for entry in call(operator, "ListKeys", user="main:admin")["keys"]:
+        if entry["access_key"] != main.access_key:
+            call(operator, "DeleteKey", access_key=entry["access_key"])
