@@ -53,12 +53,12 @@ def test_other_apis_get_501_and_hide_no_objects(store, main, anonymous):
         link = main.s3.generate_presigned_url("get_object", {"Bucket": "minio", "Key": key})
         assert main.read("minio", key) == store.fetch("GET", link).body == b"mine"
     assert anonymous.send("GET", "/minio/health/live").body == b"live\n"
-    assert main.send("GET", "/minio/admin/v3/info", headers={"user-agent": "MinIO madmin-go/3"}).status == 501
+    assert main.send("GET", "/minio/admin/v3/info", headers={"user-agent": "MinIO madmin-go/3"}).status == 403
 
 
 def test_the_admin_api_names_the_matching_command(main: User) -> None:
-    commands = {"add-user": "user create", "add-service-account": "key create", "add-canned-policy": "iam policy put",
-                "set-user-or-group-policy": "iam user set", "info": "cluster status", "other": "user --help"}
+    commands = {"update-service-account": "key create", "update-group-members": "iam group create",
+                "set-bucket-quota": "bucket set", "storageinfo": "cluster status", "other": "user --help"}
     for call, command in commands.items():
         response = main.send("PUT", f"/minio/admin/v3/{call}", headers={"user-agent": "MinIO madmin-go/3"})
         assert f"use `cairn {command}" in response.text("Message")

@@ -138,8 +138,8 @@ def test_the_manual_changes_one_line_and_leads_to_the_ordinary_image(compose: Co
     bucket.client.put_object(Bucket=BUCKET, Key="before", Body=b"", ACL="public-read")
 
     host = bucket.url.replace("//", f"//{ACCESS_KEY}:{SECRET_KEY}@")
-    admin = run("mc", "admin", "user", "add", "store", "new", "new-secret", MC_HOST_store=host, check=False)
-    assert admin.returncode and "cairn user create" in admin.stderr
+    admin = run("mc", "admin", "group", "add", "store", "new", "member", MC_HOST_store=host, check=False)
+    assert admin.returncode and "cairn iam group create" in admin.stderr
 
     # The bucket must stay private even without the setting.
     section = "move-from-minio.md", "Switch to the ordinary image"

@@ -87,7 +87,7 @@ def test_the_script_for_mc() -> None:
         "mb --with-lock own/locked": "--with-lock is not supported",
         "ls own/missing": "NoSuchBucket",
         f"anonymous set download own/{BUCKET}": "the real mc",
-        "admin user list own": "cairn user",
+        "admin group list own": "the real mc",
     }.items():
         with pytest.raises(RuntimeError, match=cause):
             mc(command)
