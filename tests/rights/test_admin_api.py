@@ -56,10 +56,11 @@ def test_a_team_gets_a_quota_a_user_and_a_key(store, operator):
 
 def test_only_an_admin_key_without_a_policy_is_admitted(store, operator):
     narrowed = operator.with_new_key("--admin")
-    everything = json.dumps({"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "*", "Resource": "*"}]})
+    everything = json.dumps({"Statement": [{"Effect": "Allow", "Action": "*", "Resource": "*"}]})
     store.cairn("key", "set", narrowed.access_key, "--policy", "-", input=everything.encode())
     wrong_secret = User(store, "operator", None, operator.access_key, "not the secret")
-    for user in operator.with_new_key(), operator.with_new_key(policy=everything), narrowed, wrong_secret, store.anonymous:
+    ordinary = operator.with_new_key(), operator.with_new_key(policy=everything)
+    for user in *ordinary, narrowed, wrong_secret, store.anonymous:
         assert call(user, "ListUsers", 403)["error"]["kind"] == "denied"
 
     changed = operator.request("POST", PATH + "CreateAccount", '{"account": "one"}')
@@ -90,11 +91,12 @@ def test_bad_requests_name_their_fault(operator):
 
 def test_apply_takes_values_and_nothing_of_the_server(store, operator):
     def declaring(secret):
-        return f"[account.shop.user.app]\nbase_role = 'writer'\n[account.shop.user.app.keys.shop-key]\nsecret = {secret}"
+        return f"[account.shop.user.app]\nbase_role = 'writer'\nkeys.shop-key.secret = {secret}"
 
     Path(store.directory, "servers-file").write_text("a secret of the server")
-    for secret in "{ env = 'CAIRN_LISTEN' }", "{ file = 'servers-file' }", f"{{ file = '{store.directory}/servers-file' }}":
-        assert "declarations:4" in call(operator, "Apply", 400, declarations=declaring(secret))["error"]["message"]
+    whole_path = f"{{ file = '{store.directory}/servers-file' }}"
+    for secret in "{ env = 'CAIRN_LISTEN' }", "{ file = 'servers-file' }", whole_path:
+        assert "declarations:3" in call(operator, "Apply", 400, declarations=declaring(secret))["error"]["message"]
     many = "[account.shop.user.app.keys]\n" + "".join(f"key{number}.policy_file = 'p'\n" for number in range(100))
     assert "4 MiB" in call(operator, "Apply", 400, declarations=many, files={"p": " " * 100_000})["error"]["message"]
     request = {"declarations": declaring("{ env = 'SECRET' }"), "variables": {"SECRET": "the shop's secret"}}
@@ -102,7 +104,8 @@ def test_apply_takes_values_and_nothing_of_the_server(store, operator):
     assert [step["kind"] for step in planned] == ["account", "user", "key"]
     call(operator, "GetAccount", 404, account="shop")
     assert call(operator, "Apply", **request)["steps"] == planned
-    assert call(operator, "Apply", declarations=declaring("{ file = 'f' }"), files={"f": "the shop's secret\n"})["steps"] == []
+    files = {"f": "the shop's secret\n"}
+    assert call(operator, "Apply", declarations=declaring("{ file = 'f' }"), files=files)["steps"] == []
     User(store, "shop:app", None, "shop-key", "the shop's secret").bucket()
 
 
@@ -135,7 +138,8 @@ def cases(store, operator):
         "DeleteAccount": ({"account": account()}, f"account delete {account()}"),
         "ListUsers": ({}, "user list"),
         "GetUser": ({"user": "main:admin"}, "user show main:admin"),
-        "CreateUser": ({"user": f"main:{unique('u')}", "role": "reader"}, f"user create main:{unique('u')} --role reader"),
+        "CreateUser": ({"user": f"main:{unique('u')}", "role": "reader"},
+                       f"user create main:{unique('u')} --role reader"),
         "UpdateUser": ({"user": user(), "suspended": True}, f"user set {user()} --disable"),
         "DeleteUser": ({"user": user()}, f"user delete {user()}"),
         "ListKeys": ({"user": "main:admin"}, "key list main:admin"),
@@ -170,7 +174,8 @@ def test_each_operation_is_decided_as_on_the_command_line(store, operator, main,
     for operation, (fields, command) in requests.items():
         status = caller.send("POST", PATH + operation, json.dumps(fields)).status
         over_http[operation] = {200: "allowed", 403: "denied", 404: "hidden"}.get(status, status)
-        done = subprocess.run([store.binary, *command.split()], env={"CAIRN_CREDENTIALS": credentials}, capture_output=True)
+        done = subprocess.run([store.binary, *command.split()], env={"CAIRN_CREDENTIALS": credentials},
+                              capture_output=True)
         by_command[operation] = {0: "allowed", 4: "denied", 5: "hidden"}.get(done.returncode, done.stderr)
     assert over_http == by_command
     allowed = {operation for operation, decision in over_http.items() if decision == "allowed"}

@@ -20,7 +20,8 @@ def store(start):
 def viewer(store, request):
     """A viewer without a policy, and one whose policy allows everything."""
     name = request.param
-    store.cairn("user", "create", name, "--role", "viewer", "--password", "a password", "--out", credentials(store, name))
+    store.cairn("user", "create", name, "--role", "viewer", "--password", "a password",
+                "--out", credentials(store, name))
     if name == "allowed":
         store.cairn("iam", "policy", "put", "everything", "-", input=EVERYTHING.encode())
         store.cairn("iam", "user", "set", name, "--attach", "everything")
@@ -49,8 +50,9 @@ def test_the_reports_are_those_of_an_operator(store, viewer, main, bucket):
 
 def test_commands_change_nothing_and_show_no_object(store, viewer, main, bucket):
     main.s3.put_object(Bucket=bucket, Key="k", Body=b"data")
-    for command in (f"object get -a main {bucket} k -", f"object list -a main {bucket}", f"bucket delete -a main {bucket}",
-                    "bucket create -a main another", "account create another", "account set main --quota 1",
+    for command in (f"object get -a main {bucket} k -", f"object list -a main {bucket}",
+                    f"bucket delete -a main {bucket}", "bucket create -a main another",
+                    "account create another", "account set main --quota 1",
                     "user create main:new --role admin", f"user set {viewer.name} --role operator",
                     f"key create {viewer.name}", f"key delete {main.access_key}", "worker run scrub",
                     f"backup {store.directory}/backup", "console"):
@@ -70,8 +72,7 @@ def test_no_policy_and_no_acl_opens_an_object(store, viewer, main, bucket):
         with raises_s3_error(403):
             call()
     with pytest.raises(swiftclient.ClientException) as refused:
-        swift = swiftclient.Connection(store.ready["swift"] + "/auth/v1.0", f"main:{viewer.name}", viewer.password, retries=0)
-        swift.get_object(bucket, "k")
+        User(store, f"main:{viewer.name}", viewer.password).swift.get_object(bucket, "k")
     assert refused.value.http_status in (401, 403)
 
 
@@ -86,5 +87,5 @@ def test_the_console_shows_three_tabs_and_takes_no_change(store, viewer, main, b
         assert 'href="files"' not in response.text
     assert " disabled" in browser.get("work").text
     assert browser.get(f"download?account=main&container={bucket}&name=k").status_code == 403
-    for form, fields in ("work?worker=scrub", {"do": "run"}), ("rebalance", {}), (f"key?user={viewer.name}", {"do": "create"}):
-        assert browser.post(form, fields).status_code == 403, form
+    for form, action in ("work?worker=scrub", "run"), ("rebalance", ""), (f"key?user={viewer.name}", "create"):
+        assert browser.post(form, {"do": action}).status_code == 403, form
