@@ -84,6 +84,7 @@ def test_bad_requests_name_their_fault(operator):
     assert "seconds" in call(operator, "CreateKey", 400, user="operator", expires=4102444800000)["error"]["message"]
     call(operator, "CreateKey", 400, user="operator", admin=True, buckets=["photos"])
     call(operator, "UpdateAccount", 400, account="default", quota=1, no_quota=True)
+    call(operator, "CreateKey", 400, user="operator", buckets=[])
     call(operator, "Unknown", 404)
     assert operator.send("GET", PATH + "GetStatus").status == 405
     assert operator.send("POST", PATH + "Apply", " " * (2 << 20)).status == 400

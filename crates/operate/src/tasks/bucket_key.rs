@@ -37,8 +37,8 @@ impl BucketKey {
     ) -> anyhow::Result<Self> {
         buckets.sort();
         buckets.dedup();
-        if buckets.len() > MAX_BUCKETS {
-            return Err(usage!("a key can name at most {MAX_BUCKETS} buckets"));
+        if !(1..=MAX_BUCKETS).contains(&buckets.len()) {
+            return Err(usage!("a key for buckets needs 1 to {MAX_BUCKETS} of them"));
         }
         for bucket in &buckets {
             s3::route::check_bucket_name(bucket.as_str()).map_err(|rule| {

@@ -80,8 +80,7 @@ pub struct CreateKey {
     /// Required without `buckets`. With them, it defaults to the caller, or for an operator to a new user `app-BUCKET`.
     pub user: Option<UserName>,
     /// Limits the key to the objects of these buckets.
-    #[serde(default)]
-    pub buckets: Vec<ContainerName>,
+    pub buckets: Option<Vec<ContainerName>>,
     /// The account of the buckets, if no user is named.
     pub account: Option<AccountName>,
     /// With `buckets`: allows only listing and reading.
@@ -106,7 +105,7 @@ impl Task for CreateKey {
     const GIVES_CREDENTIALS: bool = true;
 
     async fn run(self, cx: &TaskContext) -> anyhow::Result<KeyView> {
-        let has_buckets = !self.buckets.is_empty();
+        let has_buckets = self.buckets.is_some();
         if [has_buckets, self.policy.is_some(), self.admin].into_iter().filter(|it| *it).count() > 1
         {
             return Err(usage!("a key can have only one of buckets, policy and admin"));
@@ -120,9 +119,9 @@ impl Task for CreateKey {
             Some(supplied) => supplied.parse()?,
             None => SecretKey::generate(cx.env.random_bytes()),
         };
-        let (user, policy) = if has_buckets {
+        let (user, policy) = if let Some(buckets) = self.buckets {
             let access = if self.read_only { BucketAccess::Read } else { BucketAccess::ReadWrite };
-            BucketKey::new(cx, self.user, self.account, self.buckets, access)?.prepare(cx).await?
+            BucketKey::new(cx, self.user, self.account, buckets, access)?.prepare(cx).await?
         } else {
             let user = self.user.ok_or_else(|| usage!("name the key's user, or its buckets"))?;
             (user, self.policy.as_deref().map(checked_policy).transpose()?)
@@ -210,7 +209,9 @@ const LAST_SECOND: u64 = 253_402_300_799;
 
 fn check_expiry(expires: Option<u64>, cx: &TaskContext) -> anyhow::Result<()> {
     if expires.is_some_and(|at| !(cx.env.now_seconds()..=LAST_SECOND).contains(&at)) {
-        return Err(usage!("expires must be a time in the future, in seconds since 1970"));
+        return Err(usage!(
+            "expires must be a time in the future, in seconds (not milliseconds) since 1970"
+        ));
     }
     Ok(())
 }

@@ -78,7 +78,7 @@ async fn create(
         let caller = cx.caller.as_ref().filter(|(_, role)| role.is_of_account());
         check_owner(file, task.user.as_ref().or(caller.map(|(name, _)| name)))?;
     }
-    let buckets = task.buckets.clone();
+    let buckets = task.buckets.clone().unwrap_or_default();
     let account = task.account.clone().or_else(|| task.user.as_ref()?.account().cloned());
     let mut view = match task.run(cx).await {
         Err(error) => return Err(name_missing_bucket(cx, error, account, &buckets).await),
@@ -131,7 +131,6 @@ async fn creation(
         return Err(usage!("{url} is a bucket, not a user: write --bucket {url}"));
     }
     let mut task = CreateKey {
-        buckets: input::parse_all(&args.buckets, input::container)?,
         read_only: args.read_only,
         admin: args.admin,
         policy: read_policy(args.policy.clone()).await?,
@@ -139,7 +138,10 @@ async fn creation(
         access_key: args.access_key.clone(),
         ..CreateKey::default()
     };
-    if task.buckets.is_empty() || selector.name.is_some() || selector.user.is_some() {
+    if !args.buckets.is_empty() {
+        task.buckets = Some(input::parse_all(&args.buckets, input::container)?);
+    }
+    if args.buckets.is_empty() || selector.name.is_some() || selector.user.is_some() {
         task.user = Some(user::parse_user_name(selector)?);
     } else {
         let named = selector.account.as_deref().map(input::account);

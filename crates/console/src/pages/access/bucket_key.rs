@@ -65,7 +65,7 @@ pub async fn create(request: &UserRequest) -> HandlerResult {
     s3::route::check_bucket_name(bucket.as_str()).at("container")?;
     let task = CreateKey {
         user: Some(owner(request)?),
-        buckets: vec![bucket.clone()],
+        buckets: Some(vec![bucket.clone()]),
         read_only,
         expires,
         ..CreateKey::default()
