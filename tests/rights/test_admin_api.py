@@ -85,6 +85,8 @@ def test_bad_requests_name_their_fault(operator):
     call(operator, "CreateKey", 400, user="operator", admin=True, buckets=["photos"])
     call(operator, "UpdateAccount", 400, account="default", quota=1, no_quota=True)
     call(operator, "CreateKey", 400, user="operator", buckets=[])
+    assert "quota: " in call(operator, "CreateAccount", 400, account="a", quota="1GB")["error"]["message"]
+    assert "gone in account default" in call(operator, "GetBucket", 404, bucket="gone")["error"]["message"]
     call(operator, "Unknown", 404)
     assert operator.send("GET", PATH + "GetStatus").status == 405
     assert operator.send("POST", PATH + "Apply", " " * (2 << 20)).status == 400

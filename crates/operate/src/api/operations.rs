@@ -6,6 +6,7 @@ use crate::{
 };
 use futures::future::BoxFuture;
 use schemars::{Schema, SchemaGenerator};
+use std::fmt::Display;
 
 /// A task without its types.
 pub struct Operation {
@@ -42,8 +43,12 @@ pub const OPERATIONS: &[Operation] = operations! {
 fn run<'a, T: Task>(cx: &'a TaskContext, body: &'a [u8]) -> BoxFuture<'a, anyhow::Result<String>> {
     Box::pin(async move {
         let body = if body.is_empty() { b"{}" } else { body };
-        let task: T = serde_json::from_slice(body)
-            .map_err(|error| usage!("the request is not valid for this operation: {error}"))?;
+        let invalid =
+            |error: &dyn Display| usage!("the request is not valid for this operation: {error}");
+        let mut json = serde_json::Deserializer::from_slice(body);
+        let task: T =
+            serde_path_to_error::deserialize(&mut json).map_err(|error| invalid(&error))?;
+        json.end().map_err(|error| invalid(&error))?;
         Ok(serde_json::to_string(&task.run(cx).await?)?)
     })
 }

@@ -9,6 +9,19 @@ use serde::{Deserialize, Serialize};
 /// The buckets on a page.
 const PAGE_SIZE: u32 = 1000;
 
+/// The metadata nodes name only the ID of a missing bucket.
+fn named<T>(
+    result: Result<T, client::Error>,
+    account: &AccountName,
+    bucket: &ContainerName,
+) -> anyhow::Result<T> {
+    if let Err(client::Error::NoSuchContainer(_)) = result {
+        let message = format!("no such bucket: {bucket} in account {account}");
+        return Err(model::Error::not_found(model::Subject::Container, message).into());
+    }
+    Ok(result?)
+}
+
 /// Lists the buckets of an account, 1,000 at a time.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -52,7 +65,8 @@ impl Task for GetBucket {
 
     async fn run(self, cx: &TaskContext) -> anyhow::Result<BucketUsage> {
         let account = cx.account_or_own(self.account)?;
-        Ok(BucketUsage::of(&cx.client.show_container(&account, &self.bucket).await?))
+        let container = cx.client.show_container(&account, &self.bucket).await;
+        Ok(BucketUsage::of(&named(container, &account, &self.bucket)?))
     }
 }
 
@@ -131,11 +145,12 @@ impl Task for UpdateBucket {
         if let Some(bytes) = quota {
             update = update.quota(bytes);
         }
-        match max_objects {
-            Some(Some(count)) => update.set(count_key, count.to_string()).await?,
-            Some(None) => update.remove(count_key).await?,
-            None => update.await?,
-        }
+        update = match max_objects {
+            Some(Some(count)) => update.set(count_key, count.to_string()),
+            Some(None) => update.remove(count_key),
+            None => update,
+        };
+        named(update.await, &account, &self.bucket)?;
         GetBucket { account: Some(account), bucket: self.bucket }.run(cx).await
     }
 }
@@ -153,7 +168,8 @@ impl Task for DeleteBucket {
     type View = Deleted;
 
     async fn run(self, cx: &TaskContext) -> anyhow::Result<Deleted> {
-        cx.client.delete_container(&cx.account_or_own(self.account)?, &self.bucket).await?;
+        let account = cx.account_or_own(self.account)?;
+        named(cx.client.delete_container(&account, &self.bucket).await, &account, &self.bucket)?;
         Ok(DELETED)
     }
 }
