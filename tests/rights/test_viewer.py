@@ -55,7 +55,7 @@ def test_commands_change_nothing_and_show_no_object(store, viewer, main, bucket)
                     "account create another", "account set main --quota 1",
                     "user create main:new --role admin", f"user set {viewer.name} --role operator",
                     f"key create {viewer.name}", f"key delete {main.access_key}", "worker run scrub",
-                    f"backup {store.directory}/backup", "console"):
+                    f"backup {store.directory}/backup", "console", "usage --measure"):
         as_viewer(viewer, command, code=4)
 
 

@@ -53,7 +53,7 @@ const OPEN_TO_ACCESS_KEYS: &str = "GetMap ShowAccount ListContainers \
 
 /// The RPCs that a viewer may call. None changes a record, or returns an object or a secret.
 const OPEN_TO_VIEWERS: &str = "GetMap GetStatus GetUpkeep GetMembers GetSets GetRecovery ListLostObjects \
-    GetActivity GetTrace GetUsage GetAccountUsage GetSpace MeasureSpace \
+    GetActivity GetTrace GetUsage GetAccountUsage GetSpace \
     ListJobs ListReplications ListSites ListAccessKeys \
     ListAccounts ListSuspendedAccounts ShowAccount ListContainers FindContainers";
 

@@ -68,9 +68,10 @@ pub async fn run(command: UsageCommand, output: Output) -> anyhow::Result<()> {
         usage => usage?,
     };
     let mut space = cluster.space().await?;
-    if measure || (is_small(usage.total) && !space.disks_may_sleep) {
+    let is_operator = session::is_operator(&client);
+    if measure || (is_operator && is_small(usage.total) && !space.disks_may_sleep) {
         space = measure_and_wait(&cluster, output).await?;
-    } else {
+    } else if is_operator {
         output.note("`cairn usage --measure` measures the files on the disks now");
     }
     let forecast = diagnosis::forecast_text(space.forecast.as_ref(), &*cluster.cached_map().await?);
