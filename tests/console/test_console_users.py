@@ -44,6 +44,7 @@ def test_a_password_is_chosen_and_replaced_once(store, browser, other):
     page = f"user?user={other.name}"
     sent = form(browser, page, do="key", password="a chosen one", password_again="a chosen one")
     assert browser.post(page, sent | {"password_again": "a chosen eno"}).status_code == 400
+    assert browser.post(page, sent | {"password": ""}).status_code == 400
     assert browser.post(page, sent).status_code == 303
     assert browser.post(page, sent | {"password": "", "password_again": ""}).status_code == 409
     ConsoleSession(store, other.name, "", "a chosen one")

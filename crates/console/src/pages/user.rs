@@ -101,11 +101,11 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
 
 /// `None` if the field is empty, which asks for a random password.
 fn chosen_password(request: &UserRequest) -> Result<Option<String>> {
-    let Some(password) = request.optional::<UserKey>("password")? else { return Ok(None) };
-    password.check_new().at("password")?;
-    if password.reveal() != request.text("password_again") {
+    if request.text("password") != request.text("password_again") {
         return Err(ConsoleError::invalid("the two passwords differ").at("password_again"));
     }
+    let Some(password) = request.optional::<UserKey>("password")? else { return Ok(None) };
+    password.check_new().at("password")?;
     Ok(Some(password.reveal().to_owned()))
 }
 
