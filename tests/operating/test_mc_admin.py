@@ -102,4 +102,6 @@ def test_refusals_name_their_cause(scripts):
         done = run(scripts.home, f"cairn {restriction}", {"CAIRN_CREDENTIALS": scripts.credentials})
         assert done.returncode == 0, done.stderr
         assert "operator" in scripts.run("mc admin user rm store bob", key=alice, fails=True)
+    assert "suspended" in scripts.run("mc admin user enable store bob", fails=True)
+    assert "disabled" in scripts.run("mc admin user info store bob --json")
     assert "base role" in scripts.run("mc admin user svcacct add store s3-admin", key=alice, fails=True)

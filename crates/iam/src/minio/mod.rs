@@ -178,13 +178,9 @@ async fn run(call: &mut AdminCall<'_>, kind: MinioCall) -> AdminResult<Answer> {
 /// Scripts use `mc admin info` to wait for the server. It says only that this gateway reaches the metadata.
 async fn server_info(call: &AdminCall<'_>) -> AdminResult<Answer> {
     call.iam.authorize(Action::IamListUsers, None)?;
-    let account = call.iam.client.show_account(call.iam.account).await?;
+    call.iam.client.show_account(call.iam.account).await?;
     Ok(Answer::Plain(json!({
         "mode": "online",
-        "buckets": { "count": account.containers },
-        "objects": { "count": account.live_objects },
-        "versions": { "count": account.objects },
-        "usage": { "size": account.bytes },
         "servers": [{ "endpoint": "cairn", "state": "online", "version": env!("CARGO_PKG_VERSION") }],
     })))
 }

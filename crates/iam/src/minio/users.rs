@@ -104,24 +104,27 @@ pub fn attached_policies(identity: &Identity) -> Vec<&str> {
 }
 
 /// Without the groups, because `mc` would then ask about each.
-fn describe(user: &Identity) -> Value {
-    let is_disabled = user.inline_policies.contains_key(DISABLED) || user.suspension.is_some();
-    json!({
+async fn describe(call: &AdminCall<'_>, user: &Identity) -> AdminResult<Value> {
+    let is_disabled =
+        user.inline_policies.contains_key(DISABLED) || is_suspended(call, user).await?;
+    Ok(json!({
         "policyName": attached_policies(user).join(","),
         "status": if is_disabled { "disabled" } else { "enabled" },
-    })
+    }))
 }
 
 pub async fn info(call: &mut AdminCall<'_>) -> AdminResult<Answer> {
     let user = named_user(call)?;
     let user = call.find(Action::IamGetUser, &user).await?;
     call.iam.authorize(Action::IamListAttachedUserPolicies, Some(&user))?;
-    Ok(Answer::Plain(describe(&user)))
+    Ok(Answer::Plain(describe(call, &user).await?))
 }
 
 pub async fn list(call: &mut AdminCall<'_>) -> AdminResult<Answer> {
-    let users = call.all(User, Action::IamListAttachedUserPolicies).await?;
-    let by_name = Map::from_iter(users.iter().map(|user| (user.name.name.clone(), describe(user))));
+    let mut by_name = Map::new();
+    for user in call.all(User, Action::IamListAttachedUserPolicies).await? {
+        by_name.insert(user.name.name.clone(), describe(call, &user).await?);
+    }
     Ok(Answer::Sealed(by_name.into()))
 }
 
@@ -138,7 +141,7 @@ pub async fn set_status(call: &mut AdminCall<'_>) -> AdminResult<Answer> {
         return Err(AdminError::invalid("a user cannot change its own status"));
     }
     if status == "enabled" {
-        check_not_suspended(&stored)?;
+        check_not_suspended(call, &stored).await?;
         if let Some(key) = call.iam.gateway.access_key_uncached(&stored.name.name.parse()?).await?
             && stored.name.user_name().as_ref() == Some(&key.details.user)
         {
@@ -159,7 +162,7 @@ pub async fn remove(call: &mut AdminCall<'_>) -> AdminResult<Answer> {
     let (iam, client) = (&call.iam, &call.iam.client);
     iam.authorize(Action::IamDeleteAccessKey, Some(&identity))?;
     iam.check_deletable(&identity, Some(client.users().show(&name).await?.role))?;
-    check_not_suspended(&identity)?;
+    check_not_suspended(call, &identity).await?;
     for key in client.access_keys().list(Some(&name)).await? {
         delete_key(call, &key).await?;
     }
@@ -177,8 +180,14 @@ pub async fn delete_key(call: &AdminCall<'_>, key: &AccessKey) -> AdminResult<()
     Ok(call.iam.written(deleted)?)
 }
 
-fn check_not_suspended(user: &Identity) -> AdminResult<()> {
-    if user.suspension.is_some() {
+/// Only the resolved principal has the suspension.
+async fn is_suspended(call: &AdminCall<'_>, user: &Identity) -> AdminResult<bool> {
+    let principal = call.iam.gateway.principal_uncached(&user.name).await?;
+    Ok(principal.is_some_and(|principal| principal.identity.suspension.is_some()))
+}
+
+async fn check_not_suspended(call: &AdminCall<'_>, user: &Identity) -> AdminResult<()> {
+    if is_suspended(call, user).await? {
         return Err(AdminError::invalid("an operator has suspended this user, or its account"));
     }
     Ok(())

@@ -8,7 +8,7 @@ use http::{HeaderMap, Method, Uri, header};
 /// Begins the paths of the admin API. No bucket's name begins with an underscore.
 pub const ADMIN_API_PATH: &str = "/_cairn/admin/v1/";
 
-const ADMIN: &str = "MinIO's admin API: use `cairn user --help`, `cairn key --help`, `cairn bucket set --help` and `cairn cluster \
+const ADMIN: &str = "this call of MinIO's admin API: use `cairn user --help`, `cairn key --help`, `cairn bucket set --help` and `cairn cluster \
  status`";
 const METRICS: &str = "MinIO's metrics API: scrape /metrics on each daemon's own port";
 
@@ -26,31 +26,31 @@ const APIS: [(&str, &str); 6] = [
 const ADMIN_COMMANDS: [(&str, &str); 15] = [
     (
         "service-account",
-        "MinIO's admin API: use `cairn key create USER`, `list`, `set` or `delete`",
+        "this call of MinIO's admin API: use `cairn key create USER`, `list`, `set` or `delete`",
     ),
-    ("access-key", "MinIO's admin API: use `cairn key list`"),
+    ("access-key", "this call of MinIO's admin API: use `cairn key list`"),
     (
         "group",
-        "MinIO's admin API: use `cairn iam group create NAME`, `list`, `show`, `set` or `delete`",
+        "this call of MinIO's admin API: use `cairn iam group create NAME`, and `cairn iam user set NAME --join GROUP`",
     ),
     (
         "user",
-        "MinIO's admin API: use `cairn user create USER --role ROLE`, `list`, `show`, `set` or `delete`",
+        "this call of MinIO's admin API: use `cairn user create USER --role ROLE`, `list`, `show`, `set` or `delete`",
     ),
     (
         "quota",
-        "MinIO's admin API: use `cairn bucket set BUCKET --quota SIZE` or `cairn bucket show BUCKET`",
+        "this call of MinIO's admin API: use `cairn bucket set BUCKET --quota SIZE` or `cairn bucket show BUCKET`",
     ),
-    ("usage", "MinIO's admin API: use `cairn usage`"),
-    ("import-iam", "MinIO's admin API: use `cairn import --help`"),
-    ("heal", "MinIO's admin API: use `cairn cluster health`"),
-    ("trace", "MinIO's admin API: use `cairn trace`"),
-    ("rebalance", "MinIO's admin API: use `cairn rebalance`"),
-    ("decommission", "MinIO's admin API: use `cairn host drain HOST`"),
-    ("replication", "MinIO's admin API: use `cairn replication --help`"),
-    ("remote-target", "MinIO's admin API: use `cairn remote --help`"),
-    ("kms", "MinIO's admin API: use `cairn kms --help`"),
-    ("info", "MinIO's admin API: use `cairn cluster status`"),
+    ("usage", "this call of MinIO's admin API: use `cairn usage`"),
+    ("import-iam", "this call of MinIO's admin API: use `cairn import --help`"),
+    ("heal", "this call of MinIO's admin API: use `cairn cluster health`"),
+    ("trace", "this call of MinIO's admin API: use `cairn trace`"),
+    ("rebalance", "this call of MinIO's admin API: use `cairn rebalance`"),
+    ("decommission", "this call of MinIO's admin API: use `cairn host drain HOST`"),
+    ("replication", "this call of MinIO's admin API: use `cairn replication --help`"),
+    ("remote-target", "this call of MinIO's admin API: use `cairn remote --help`"),
+    ("kms", "this call of MinIO's admin API: use `cairn kms --help`"),
+    ("info", "this call of MinIO's admin API: use `cairn cluster status`"),
 ];
 
 /// A call of MinIO's admin API that Cairn serves.
