@@ -14,6 +14,9 @@ use std::ops::Range;
 /// fingerprint, so that sending it again cannot overwrite a change that the user has not seen.
 const FINGERPRINT: &str = "seen";
 
+/// The hidden field with the ID of what a form will create. It differs each time that the page is rendered.
+pub const NEW_ID: &str = "new_id";
+
 /// A request that a form has sent.
 pub struct Submission<'a> {
     pub method: &'a Method,
@@ -90,7 +93,7 @@ impl Form {
         let differs = |(at, name): &(usize, String)| {
             let tag = &document.tags[*at];
             tag.is("type", "hidden")
-                && ![FINGERPRINT, FROM_PAGE].contains(&name.as_str())
+                && ![FINGERPRINT, FROM_PAGE, NEW_ID].contains(&name.as_str())
                 && !sent.has(name, &tag.get("value").unwrap_or_default())
         };
         document.tags[self.start()].is("method", "post") == (sent.method == Method::POST)

@@ -17,8 +17,8 @@ use crate::{
 };
 use askama::Template;
 use client::ErrorKind;
-pub use form::Submission;
 use form::{Form, forms_in};
+pub use form::{NEW_ID, Submission};
 use tags::{Document, escape};
 
 /// The ID of the element with the error. `console.js` knows it too.

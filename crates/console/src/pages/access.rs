@@ -5,6 +5,7 @@ pub mod bucket_key;
 use crate::{
     failure::{ConsoleError, Result},
     format::{timestamp, timestamp_seconds},
+    forms::NEW_ID,
     links::link,
     markup::{Markup, name, prose},
     navigation::Section,
@@ -188,7 +189,7 @@ fn new_key_id(request: &UserRequest) -> AccessKeyId {
 
 /// Creates an access key, with the ID in the form.
 async fn create_key(request: &UserRequest, task: CreateKey) -> Result<KeyView> {
-    let access_key = request.optional::<AccessKeyId>("new_id")?;
+    let access_key = request.optional::<AccessKeyId>(NEW_ID)?;
     // Only the command line lets users choose an ID.
     if access_key.as_ref().is_some_and(|id| !id.is_generated()) {
         return Err(ConsoleError::invalid("the form is malformed: start again"));
