@@ -169,8 +169,9 @@ impl AdminCall<'_> {
         self.iam.authorize(model::action::IdentityVerb::List.on(kind), None)?;
         let page = self.iam.names(kind, "", "/", MAX_LISTED).await?;
         if page.next.is_some() {
-            let message =
-                format!("the list has over {MAX_LISTED} entries: use `cairn iam {kind} list`");
+            let message = format!(
+                "the list has over {MAX_LISTED} entries: use the `list` commands of `cairn iam --help`"
+            );
             return Err(AdminError::invalid(message));
         }
         let mut identities = Vec::new();

@@ -116,7 +116,9 @@ async fn respond(
         Some(account) => account.clone(),
         None if key.details.is_admin => model::DEFAULT_ACCOUNT.parse()?,
         None => {
-            return Err(denied("an operator needs a key from `cairn key create --admin`").into());
+            return Err(
+                denied("an operator needs a key from `cairn key create USER --admin`").into()
+            );
         }
     };
     let mut iam = IamAccess::new(gateway, gateway.condition_context(), &account);

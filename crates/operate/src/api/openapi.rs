@@ -6,7 +6,7 @@ use schemars::{Schema, generate::SchemaSettings};
 use serde_json::{Map, Value, json};
 
 const SIGNATURE: &str =
-    "AWS Signature Version 4 for the service s3, with a key from `cairn key create --admin`.";
+    "AWS Signature Version 4 for the service s3, with a key from `cairn key create USER --admin`.";
 
 pub fn document() -> Value {
     let mut generator = SchemaSettings::openapi3().into_generator();
