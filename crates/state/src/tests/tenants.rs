@@ -107,12 +107,10 @@ fn an_admin_key_needs_its_level_and_stays_one_until_it_is_deleted() {
         [&Command::PutAccessKey(put), &expiring].map(Command::level),
         [model::level::ADMIN_KEYS; 2]
     );
+    let by_user = Command::DeleteAccessKey(key_ref("KEY", Some("a:u")));
     let steps = [
         (vec![expiring, set_expiry("KEY", None, None)], true),
-        (
-            vec![Command::DeleteAccessKey(key_ref("KEY", None)), create_key("KEY", "a:u", None)],
-            false,
-        ),
+        (vec![by_user, create_key("KEY", "a:u", None)], false),
     ];
     for (commands, is_admin) in steps {
         for command in commands {
