@@ -1,18 +1,13 @@
-"""The admin API has the decisions of the command line, and only for admin keys."""
+"""The admin API serves only admin keys. `test_every_operation.py` has its decision for each role."""
 
 import json
-import subprocess
 from pathlib import Path
 
 import pytest
 
-from support.data import unique
 from support.store import User
 
 PATH = "/_cairn/admin/v1/"
-ROLES = ["operator", "viewer", "reseller", "admin", "writer", "reader", "member"]
-DENY = json.dumps({"Version": "2012-10-17", "Statement": [
-    {"Effect": "Deny", "Action": ["cairn:*", "iam:*", "s3:*"], "Resource": "*"}]})
 
 
 @pytest.fixture(scope="module")
@@ -110,84 +105,3 @@ def test_apply_takes_values_and_nothing_of_the_server(store, operator):
     files = {"f": "the shop's secret\n"}
     assert call(operator, "Apply", declarations=declaring("{ file = 'f' }"), files=files)["steps"] == []
     User(store, "shop:app", None, "shop-key", "the shop's secret").bucket()
-
-
-def cases(store, operator):
-    """For each operation, a request and the same command. Each has subjects of its own, so that both can succeed."""
-    def user():
-        return call(operator, "CreateUser", user=f"main:{unique('user')}", role="reader", password=None)["user"]
-
-    def key():
-        return call(operator, "CreateKey", user="main:admin")["access_key"]
-
-    def account():
-        return call(operator, "CreateAccount", account=unique("account"))["account"]
-
-    def bucket():
-        return call(operator, "CreateBucket", account="main", bucket=unique("bucket"))["bucket"]
-
-    def in_main(name):
-        return {"account": "main", "bucket": name}
-
-    text = "[account.main]"
-    Path(store.directory, "apply.toml").write_text(text)
-    return {
-        "GetStatus": ({}, "status"),
-        "GetUsage": ({"account": "main"}, "usage --account main"),
-        "ListAccounts": ({}, "account list"),
-        "GetAccount": ({"account": "main"}, "account show main"),
-        "CreateAccount": ({"account": unique("a")}, f"account create {unique('a')}"),
-        "UpdateAccount": ({"account": "main", "quota": 1 << 40}, "account set main --quota 1TiB"),
-        "DeleteAccount": ({"account": account()}, f"account delete {account()}"),
-        "ListUsers": ({}, "user list"),
-        "GetUser": ({"user": "main:admin"}, "user show main:admin"),
-        "CreateUser": ({"user": f"main:{unique('u')}", "role": "reader"},
-                       f"user create main:{unique('u')} --role reader"),
-        "UpdateUser": ({"user": user(), "suspended": True}, f"user set {user()} --disable"),
-        "DeleteUser": ({"user": user()}, f"user delete {user()}"),
-        "ListKeys": ({"user": "main:admin"}, "key list main:admin"),
-        "CreateKey": ({"user": user()}, f"key create {user()}"),
-        "UpdateKey": ({"access_key": key(), "enabled": False}, f"key set {key()} --disable"),
-        "DeleteKey": ({"access_key": key()}, f"key delete {key()}"),
-        "ListBuckets": ({"account": "main"}, "bucket list -a main"),
-        "GetBucket": (in_main(bucket()), f"bucket show -a main {bucket()}"),
-        "CreateBucket": (in_main(unique("bucket")), f"bucket create -a main {unique('bucket')}"),
-        "UpdateBucket": (in_main(bucket()) | {"quota": 5}, f"bucket set -a main {bucket()} --quota 5"),
-        "DeleteBucket": (in_main(bucket()), f"bucket delete -a main {bucket()}"),
-        "Apply": ({"declarations": text}, f"apply {store.directory}/apply.toml"),
-    }
-
-
-@pytest.mark.parametrize("is_denied", [False, True])
-@pytest.mark.parametrize("role", ROLES)
-def test_each_operation_is_decided_as_on_the_command_line(store, operator, main, role, is_denied):
-    has_account = role not in ("operator", "viewer", "reseller")
-    name = "main:" * has_account + unique(role)
-    credentials = f"{store.directory}/{name}.toml"
-    store.cairn("user", "create", name, "--role", role, "--out", credentials)
-    caller = User(store, name).with_new_key("--admin")
-    if is_denied:
-        store.cairn("iam", "policy", "put", "main:" * has_account + "deny", "-", input=DENY.encode())
-        store.cairn("iam", "user", "set", name, "--attach", "deny")
-    requests = cases(store, operator)
-    documented = json.loads(store.anonymous.send("GET", PATH + "openapi.json").body)["paths"]
-    assert documented.keys() == {PATH + operation for operation in requests}
-
-    over_http, by_command = {}, {}
-    for operation, (fields, command) in requests.items():
-        status = caller.send("POST", PATH + operation, json.dumps(fields)).status
-        over_http[operation] = {200: "allowed", 403: "denied", 404: "hidden"}.get(status, status)
-        done = subprocess.run([store.binary, *command.split()], env={"CAIRN_CREDENTIALS": credentials},
-                              capture_output=True)
-        by_command[operation] = {0: "allowed", 4: "denied", 5: "hidden"}.get(done.returncode, done.stderr)
-    assert over_http == by_command
-    allowed = {operation for operation, decision in over_http.items() if decision == "allowed"}
-    if is_denied:
-        assert not allowed
-    elif role == "operator":
-        assert allowed == requests.keys()
-    elif role == "viewer":
-        assert allowed == {"GetStatus", "GetUsage", "ListAccounts", "GetAccount", "ListKeys", "ListBuckets"}
-    for entry in call(operator, "ListKeys", user="main:admin")["keys"]:
-        if entry["access_key"] != main.access_key:
-            call(operator, "DeleteKey", access_key=entry["access_key"])

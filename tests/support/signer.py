@@ -55,10 +55,11 @@ class Request:
         self.headers: dict[str, Any] = {"host": self.url.netloc}
         self.headers |= {name.lower(): value for name, value in (headers or {}).items()}
 
-    def sign(self, access_key: str, secret_key: str, at: datetime.datetime | None = None, region: str = REGION) -> Self:
+    def sign(self, access_key: str, secret_key: str, at: datetime.datetime | None = None, region: str = REGION,
+             service: str = "s3") -> Self:
         """Signs all current headers. `x-amz-content-sha256` defaults to the hash of the body."""
         self.time = (at or datetime.datetime.now(datetime.UTC)).strftime("%Y%m%dT%H%M%SZ")
-        self.scope = f"{self.time[:8]}/{region}/s3/aws4_request"
+        self.scope = f"{self.time[:8]}/{region}/{service}/aws4_request"
         self.key = f"AWS4{secret_key}".encode()
         for part in self.scope.split("/"):
             self.key = hmac.digest(self.key, part.encode(), "sha256")
