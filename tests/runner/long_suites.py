@@ -159,6 +159,7 @@ SUITES = {
     "steps": full_size("operating/test_steps.py operating/test_early_findings.py"),
     "space": full_size("operating/test_space.py"),
     "api": [Step(f"{PYTHON} released/api.py", "git", dict)],
+    "admin-api": [pytest("admin-api", "-s --timeout=1800", "python-admin-api", in_memory=True)],
     "s3-tests": [Step("python s3/ceph/ceph_tests.py", "python git openssl", in_memory=True)],
     "identity": [pytest("identity", "", "python identity minio mc aws chromium openssl", in_memory=True)],
     "sites": [pytest("sites", "--timeout=1800", "python git", variables=FULL_SIZE, in_memory=True)],

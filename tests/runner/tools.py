@@ -208,6 +208,7 @@ TOOLS = {
     "cc": programs("cc", "gcc libc6-dev"),
     "c++": programs("c++", "g++"),
     "python": python_tool(lambda: {"PATH": str(clients_python().parent)}),
+    "python-admin-api": other_python("admin-api", "--require-hashes"),
     "python-buckets": other_python("buckets", "--no-compile", "--no-deps"),
     "python-import": other_python("import", "--require-hashes"),
     "python-s3fs": other_python("libraries", "--require-hashes", parent=installing.TREE / "benches"),
