@@ -19,7 +19,7 @@ pub use crate::{
         share::{NewShareLink, ShareLinks},
     },
     management::{
-        access_check::{AccessAnswer, AccessQuestion},
+        access_check::AccessQuestion,
         access_key::AccessKeys,
         iam::{Iam, NamePage},
         job::Jobs,
@@ -37,6 +37,6 @@ pub use model::{
     ReplicationMode, ReplicationRule, ReplicationStatus, Role, SYSTEM_ACCOUNT, SetId, SetReport,
     SetsReport, Slot, SmallObjects, SmallPlace, SpaceForecast, SpaceMeasurement, SpaceReport,
     SpaceTerm, Suspension, TokenKind, UsageReport, User, Volume, VolumeId, Worker, WorkerChange,
-    WorkerSetting, iam,
+    WorkerSetting, iam, report::AccessAnswer,
 };
 pub use transport::SealingKey;

@@ -3,15 +3,13 @@
 use crate::{Finding, GatewayWorker, Survey, WorkerHealth};
 use model::Worker;
 
-impl GatewayWorker {
-    /// The warning of `cairn cluster health`, if there is cause for one.
-    pub fn warning(&self) -> Option<Finding> {
-        Some(Finding::GatewayWorkerFailing {
-            worker: self.worker,
-            gateway: self.gateway.clone(),
-            why: self.trouble.clone()?,
-        })
-    }
+/// The warning of `cairn cluster health`, if there is cause for one.
+pub(crate) fn warning(report: &GatewayWorker) -> Option<Finding> {
+    Some(Finding::GatewayWorkerFailing {
+        worker: report.worker,
+        gateway: report.gateway.clone(),
+        why: report.trouble.clone()?,
+    })
 }
 
 impl Survey {

@@ -62,13 +62,15 @@ pub use advice::{
     pass_counts, problem_lines, problem_text, volume_state,
 };
 pub use explain::{Explanation, UsableChunks};
-pub use finding::{
-    Finding, FullPart, Kind, List, Severity,
-    details::{RecoveryStep, UnregisteredServer},
-};
+pub use finding::{Finding, FullPart, Kind, List, Severity, details::RecoveryStep};
 pub use goal::{GoalPlan, GoalRefusal, GoalRemedy, GoalRequest, GoalStatus};
 pub use health::{DomainHealth, Health, PolicyHealth, Room, Verdict};
 pub use links::link_warnings;
+pub use links::{FaultyLink, LinkFault};
+pub use model::report::{
+    AbsentGateway, CopyStatus, DiskStatus, GatewayWorker, NodeStatus, PolicyUse, RepairStatus,
+    ReplicaStatus, SearchStatus, ShareStatus, UnregisteredServer, VaultStatus, WaitingStatus,
+};
 pub use node_hosts::{is_loopback, nodes_left, possible_hosts};
 pub use plan::{DrainPlan, Obstacle, RebalancePlan, RebuildPlan};
 pub use rebuild::RebuildProgress;
@@ -84,11 +86,7 @@ pub use rules::writable::{
 pub use rules::{StatusResponse, problems, unwritable_reason, write_problems};
 pub use space::{SpaceSample, forecast, forecast_text, space_notes};
 pub use speed::{SpeedCause, clients::across_accounts};
-pub use status::{
-    AbsentGateway, CopyStatus, DiskStatus, FaultyLink, GatewayWorker, Leaders, LinkFault,
-    NodeFacts, NodeStatus, PolicyUse, RepairStatus, ReplicaStatus, SearchStatus, ShareStatus,
-    VaultStatus, WaitingStatus, leaders,
-};
+pub use status::{Leaders, leaders};
 pub use stop::{Objection, StopVerdict};
 pub use survey::{Survey, domain, successor, volumes_in};
 pub use tally::CensusBuilder;

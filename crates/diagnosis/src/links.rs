@@ -1,8 +1,47 @@
 //! Faulty links and slow hosts, from the reports of their daemons.
 
-use crate::{FaultyLink, Finding, LinkFault, node_hosts::strip_port};
+use crate::{Finding, node_hosts::strip_port};
+use model::report::{NodeStatus, ProbeFault};
 use model::{ClusterMap, Liveness, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// A faulty link, as the daemon at one end sees it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FaultyLink {
+    /// The daemon's address, or the name of a gateway.
+    pub from: String,
+    /// The server's address.
+    pub to: String,
+    /// What is wrong.
+    pub fault: LinkFault,
+}
+
+/// What is wrong with a link.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LinkFault {
+    /// Nothing arrives.
+    Broken,
+    /// Only small messages arrive.
+    LosesLargePackets,
+    /// A probe takes this many milliseconds, many times as long as on the daemon's other links.
+    Slow(u32),
+}
+
+/// The faulty links that daemons have reported to a node, or that its own probes have found.
+pub(crate) fn faulty_links(node: &NodeStatus) -> Vec<FaultyLink> {
+    let mut links = Vec::new();
+    for report in node.links.iter().chain(&node.probed_links) {
+        for link in &report.links {
+            let fault = match link.fault {
+                ProbeFault::Slow => LinkFault::Slow(link.millis),
+                ProbeFault::Refused | ProbeFault::Silent => LinkFault::Broken,
+                ProbeFault::LosesLargePackets => LinkFault::LosesLargePackets,
+            };
+            links.push(FaultyLink { from: report.daemon.clone(), to: link.address.clone(), fault });
+        }
+    }
+    links
+}
 
 /// Describes each fault once. `responding` are the metadata nodes that have returned their status. Links to servers
 /// that are down are left out.

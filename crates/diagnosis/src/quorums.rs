@@ -28,7 +28,7 @@ impl<'a> Quorums<'a> {
         }
         let mut set_of = BTreeMap::new();
         for set in &report.sets {
-            set_of.extend(set.nodes.iter().map(|node| (node.member.id, set.set)));
+            set_of.extend(set.nodes.iter().map(|node| (node.id, set.set)));
         }
         let mut silent: BTreeSet<_> = survey.map.nodes.iter().map(|node| node.id).collect();
         silent.retain(|id| survey.nodes.iter().all(|status| status.id != *id));
@@ -123,8 +123,8 @@ pub(crate) fn changing_partitions(
     let mut partitions = BTreeSet::new();
     for set in &report.sets {
         let voters = || set.nodes.iter().filter(|node| node.votes);
-        let stopped = voters().filter(|node| stopping.contains(&node.member.id)).count();
-        let is_affected = set.nodes.iter().any(|node| stopping.contains(&node.member.id));
+        let stopped = voters().filter(|node| stopping.contains(&node.id)).count();
+        let is_affected = set.nodes.iter().any(|node| stopping.contains(&node.id));
         let is_unsettled = is_affected && set.changed < set.groups;
         if is_unsettled {
             partitions.extend(set.partitions.iter().copied());

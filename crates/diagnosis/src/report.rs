@@ -82,8 +82,8 @@ impl Report {
     pub fn new(facts: &Facts, options: &str) -> Self {
         let survey = Survey { problems: facts.survey_problems(), ..facts.survey.clone() };
         let mut further = Vec::from_iter(survey.min_parity_warning());
-        let copies = survey.nodes.iter().filter_map(|node| node.facts.copies.as_ref());
-        further.extend(copies.filter_map(|copies| copies.promise(&survey)));
+        let copies = survey.nodes.iter().filter_map(|node| node.copies.as_ref());
+        further.extend(copies.filter_map(|copies| crate::rules::copies::promise(copies, &survey)));
         further.extend(facts.warnings());
         let mut report = Self::judge(&survey, further, options);
         report.advice.notes.extend(replication::summary(&facts.records.sources));

@@ -237,7 +237,7 @@ impl<'a> ProblemFinder<'a> {
                 if checked.insert(&written.name)
                     && let Some(why) = unwritable_reason(written, &map.pool_of(&written.name))
                 {
-                    let all_uses = self.nodes.iter().flat_map(|node| &node.facts.policy_uses);
+                    let all_uses = self.nodes.iter().flat_map(|node| &node.policy_uses);
                     let uses = BTreeSet::from_iter(all_uses.filter(|it| it.policy == policy.name));
                     let is_default = policy.name == default.name;
                     let uses = (!is_default).then(|| uses.into_iter().cloned().collect());

@@ -17,7 +17,7 @@ impl Finding {
         let mut warnings = Vec::new();
         warnings.extend(shortage(report).map(|reason| Self::SetNeeded { reason }));
         for set in &report.sets {
-            if voters(set) == 0 && set.nodes.iter().any(|node| !node.member.leaving) {
+            if voters(set) == 0 && set.nodes.iter().any(|node| !node.leaving) {
                 warnings.push(Self::SetIncomplete { set: set.set.0 });
             }
         }

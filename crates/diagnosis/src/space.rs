@@ -65,10 +65,12 @@ pub fn forecast(
         return None;
     }
     let per_day = growth * i128::from(DAY_SECONDS) / i128::from(seconds);
-    let mut forecast = SpaceForecast::default();
-    forecast.observed_seconds = seconds;
-    forecast.bytes_per_day = per_day.clamp(i64::MIN.into(), i64::MAX.into()) as i64;
-    forecast.writable_bytes = writable_bytes(map, repair_reserve_percent)?;
+    let mut forecast = SpaceForecast {
+        observed_seconds: seconds,
+        bytes_per_day: per_day.clamp(i64::MIN.into(), i64::MAX.into()) as i64,
+        writable_bytes: writable_bytes(map, repair_reserve_percent)?,
+        ..Default::default()
+    };
     if map.is_full() {
         forecast.full_in_seconds = Some(0);
     } else if growth > 0 {

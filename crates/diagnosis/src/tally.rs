@@ -58,11 +58,8 @@ impl CensusBuilder {
             objects: 1,
             bytes,
             stored_bytes,
-            locked: if is_locked {
-                LockedData { objects: 1, bytes }
-            } else {
-                LockedData::default()
-            },
+            locked_objects: is_locked.into(),
+            locked_bytes: if is_locked { bytes } else { 0 },
         });
     }
 
@@ -77,7 +74,8 @@ impl CensusBuilder {
         sum.objects += data.objects;
         sum.bytes += data.bytes;
         sum.stored_bytes += data.stored_bytes;
-        sum.locked += data.locked;
+        sum.locked_objects += data.locked_objects;
+        sum.locked_bytes += data.locked_bytes;
     }
 
     /// Counts a chunk map. `queued` maps a metachunk's index to the bitmask of its positions that are queued for
@@ -106,7 +104,8 @@ impl CensusBuilder {
             objects: usage.objects,
             bytes: usage.bytes,
             stored_bytes: stored.sum(),
-            locked,
+            locked_objects: locked.objects,
+            locked_bytes: locked.bytes,
         });
         self.add_metachunks(extent, spread, queued);
     }

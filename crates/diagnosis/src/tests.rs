@@ -78,6 +78,7 @@ fn nodes() -> Vec<NodeStatus> {
         level: 1,
         policies: Vec::new(),
         waiting: None,
+        stalled: false,
     };
     let node = |node| NodeStatus {
         recovering: false,
@@ -95,7 +96,7 @@ fn nodes() -> Vec<NodeStatus> {
         left_out: Vec::new(),
         highest_level: 1,
         trouble: None,
-        facts: NodeFacts::default(),
+        ..Default::default()
     };
     (1..=NODES).map(node).collect()
 }
@@ -248,7 +249,7 @@ fn unwritable_policy_is_a_problem_once_a_container_uses_it() {
         bucket: bucket.parse().unwrap(),
     };
     let uses = [bucket("WIDE", "my films"), bucket("WIDE", "scans"), bucket("EC42", "fine")];
-    nodes[0].facts.policy_uses = uses.into();
+    nodes[0].policy_uses = uses.into();
     let named = problems(&map, &reports(&nodes))[0].text();
     assert!(named.starts_with("uploads to buckets acme/my films, acme/scans fail"), "{named}");
     assert!(named.ends_with("bucket set 'my films' -a acme --policy POLICY`"), "{named}");

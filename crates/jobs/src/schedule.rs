@@ -169,9 +169,8 @@ mod tests {
         let counted = turns.clone();
         tokio::spawn(run(control.clone(), move || TwoJobs(counted.clone())));
         sleep(Duration::from_secs(100)).await;
-        let warning = control.report("gate:9000").warning().unwrap();
-        assert_eq!(warning.name(), "worker_failing");
-        assert!(warning.note().text.ends_with("the job of acme/bad panicked: a broken record"));
+        let trouble = control.report("gate:9000").trouble.unwrap();
+        assert!(trouble.ends_with("the job of acme/bad panicked: a broken record"));
         assert!(turns.load(Ordering::Relaxed) > 80);
 
         control.set_limits(WorkerLimits { paused: true, rate: 0 });

@@ -26,3 +26,8 @@ pub use crate::{
         internal_error, leads, starts::HEALTH_WAIT, waits_for_recovery,
     },
 };
+
+/// The handlers of the service `Upkeep` that need the insides of a node.
+pub mod handlers {
+    pub use crate::service::cluster::{activity::*, clock::*, goal::*};
+}

@@ -5,7 +5,6 @@ pub mod absence;
 pub(crate) mod capacity;
 pub(crate) mod class;
 pub(crate) mod disks;
-pub(crate) mod gateway_checks;
 pub(crate) mod goal;
 pub(crate) mod location;
 pub(crate) mod map;

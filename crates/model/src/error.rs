@@ -151,6 +151,12 @@ impl fmt::Display for Error {
     }
 }
 
+impl From<std::convert::Infallible> for Error {
+    fn from(never: std::convert::Infallible) -> Self {
+        match never {}
+    }
+}
+
 impl Error {
     /// An error about `subject`.
     pub fn new(kind: ErrorKind, subject: Subject, message: impl Into<String>) -> Self {

@@ -25,7 +25,6 @@ use std::{
 
 /// A user's rights, a group, an IAM role, a named policy or an OIDC provider. Fields of other kinds stay empty.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Identity {
     /// The key.
     pub name: IdentityName,
@@ -87,7 +86,6 @@ pub struct PolicyVersion {
 
 /// What a user, access key or IAM role may use of each gateway.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Limits {
     /// Requests per second.
     pub requests: Option<u32>,

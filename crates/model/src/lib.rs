@@ -29,6 +29,7 @@ pub mod level;
 mod maintenance;
 mod name;
 mod policy;
+pub mod report;
 #[cfg(feature = "schema")]
 mod schema;
 pub mod sites;
@@ -47,22 +48,21 @@ pub use auth::token::TokenKind;
 pub use auth::user::{KeyHash, Right, Role, User, UserKey, UserName};
 pub use backoff::Backoff;
 pub use clock_and_random::{Clock, Random};
-pub use cluster::absence::{self, Absence, EmptyPath};
+pub use cluster::absence::{self};
 pub use cluster::capacity::Capacity;
 pub use cluster::class::{Class, VolumeKind, most_common};
 pub use cluster::disks::{disk_losses, fitting_policy, volumes_by_disk};
-pub use cluster::gateway_checks::{CertificateDates, GatewayChecks};
 pub use cluster::goal::{Failures, Goal, Goals, Spread};
 pub use cluster::location::Location;
 pub use cluster::map::{
     Administrative, ClusterMap, Liveness, Node, Partition, PartitionTable, SERVER_STOPPED, Volume,
     VolumeReport,
 };
-pub use cluster::members::{MAX_VOTERS, Member, MemberReport, Members, MembersReport};
+pub use cluster::members::{MAX_VOTERS, Member, Members};
 pub use cluster::redundancy::Encoding;
 pub use cluster::sets::{
-    Assignment, Holder, MAX_SETS, MoveReport, MoveSettings, MoveStage, PartitionMove, ReplicaSet,
-    SetChange, SetLayout, SetReport, SetsReport,
+    Assignment, Holder, MAX_SETS, MoveSettings, MoveStage, PartitionMove, ReplicaSet, SetChange,
+    SetLayout, SetsReport,
 };
 pub use cluster::volume_status::{Drive, SPIN_UP_TIME, ScrubStatus, Standing, Vitals};
 pub use cluster::{trial, volume_start};
@@ -92,7 +92,7 @@ pub use data::replica::{
 pub use data::replication::{
     Change, ChangeOutcome, ChangesQuery, ComparedRange, Comparison, ContainerRole, DataCheck,
     FailureReason, LostCursor, MAX_STEP_NAMES, PauseReason, ReplicationAction, ReplicationFailure,
-    ReplicationMode, ReplicationRule, ReplicationState, ReplicationStatus, ReplicationStep,
+    ReplicationMode, ReplicationRule, ReplicationState, ReplicationStep,
 };
 pub use data::revision::{
     Condition, Lookup, MAX_CONDITIONS, MovedFrom, Precondition, Removal, Revision, Rules,
@@ -115,28 +115,26 @@ pub use id::{
     BlobId, ClusterId, ContainerId, ContentId, Hash, JobId, NodeId, PartitionId, RequestId, SetId,
     Slot, UploadId, Version, VolumeId, WriteId,
 };
-pub use maintenance::census::{
-    Census, Garbage, Load, Margin, PartitionReport, PolicyCount, ReencodeStatus, Upkeep,
-    WorkerReport,
-};
+pub use maintenance::census::{Garbage, Load};
 pub use maintenance::passes::{PassCounts, Passes, Stage, WorkerPass};
 pub use maintenance::recovery::{
     BACKUPS_CONTAINER, EncryptionMark, FooterMark, Label, Losses, Recovery, RecoveryNote,
     RecoveryPass, Remains, SYSTEM_ACCOUNT,
 };
-pub use maintenance::space::{
-    AccountUsage, BucketUsage, MAX_USAGE_ROWS, Sizes, SpaceForecast, SpaceMeasurement, SpaceReport,
-    SpaceTerm, UsageReport,
-};
-pub use maintenance::stored::{
-    DataKind, ExtentUse, GoalCount, HostMargins, LockedData, StoredData,
-};
+pub use maintenance::space::{MAX_USAGE_ROWS, SpaceTerm};
+pub use maintenance::stored::{DataKind, ExtentUse, GoalCount, HostMargins, LockedData};
 pub use maintenance::worker::{Unit, Worker, WorkerChange, WorkerSetting, WorkerSettings};
 pub use name::{
     AccountName, ContainerName, ObjectName, Properties, TEMP_URL_KEYS, check_properties,
 };
 pub use policy::{
     BLOCK_BYTES, MAX_CHUNK_BLOCKS, MAX_WIDTH, Method, Policy, PolicyName, SmallObjects,
+};
+pub use report::{
+    Absence, AccountUsage, BucketUsage, Census, CertificateDates, EmptyPath, GatewayChecks, Margin,
+    MemberReport, MembersReport, MoveReport, PartitionReport, PolicyCount, ReencodeStatus,
+    ReplicationStatus, SetReport, Sizes, SpaceForecast, SpaceMeasurement, SpaceReport, StoredData,
+    Upkeep, UsageReport, WorkerReport,
 };
 pub use trace::TraceId;
 

@@ -4,28 +4,18 @@
 
 use crate::cluster::{Cluster, MAX_CONCURRENT_NODES};
 use boxed::boxed;
-use client::{
-    Error,
-    rpc::metadata::{AttemptError, MAX_MESSAGE_BYTES, with_level},
-};
+use client::{Error, rpc::metadata::AttemptError};
 use futures::{StreamExt, stream};
 use model::{
     AccountName, ErrorKind, Node,
     activity::{Activity, TraceBatch, TraceFilter},
 };
-use proto::v1::{self, upkeep_client::UpkeepClient};
+use proto::v1;
 use serde::{Serialize, de::DeserializeOwned};
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-
-#[derive(Clone)]
-pub(crate) enum ActivityCall {
-    Report(v1::ReportActivityRequest),
-    Get(v1::GetActivityRequest),
-    Trace(v1::GetTraceRequest),
-}
 
 #[derive(Default)]
 struct NodeResponses {
@@ -48,7 +38,9 @@ impl Cluster {
     ) -> Result<Activity, Error> {
         let account = account.map(ToString::to_string).unwrap_or_default();
         let request = v1::GetActivityRequest { account: account.clone(), seconds, history };
-        let nodes = self.send_activity_call_to_all(&ActivityCall::Get(request)).await?;
+        let nodes = self
+            .ask_every_node(|node, end| self.metadata.get_activity(node, end, request.clone()))
+            .await?;
         let mut activity =
             Activity { account, missing_nodes: nodes.missing_nodes, ..Default::default() };
         for response in &nodes.responses {
@@ -65,9 +57,16 @@ impl Cluster {
     }
 
     /// Fails if no node responds.
-    async fn send_activity_call_to_all(&self, call: &ActivityCall) -> Result<NodeResponses, Error> {
+    async fn ask_every_node<F>(
+        &self,
+        ask: impl Fn(String, Instant) -> F,
+    ) -> Result<NodeResponses, Error>
+    where
+        F: Future<Output = Result<v1::ActivityResponse, AttemptError>>,
+    {
+        let ask = &ask;
         let send = |node: Node| async move {
-            let result = self.send_activity_call(&node.address, call).await;
+            let result = ask(node.address.clone(), self.status_deadline()).await;
             (node.address, result)
         };
         let nodes = self.cached_map().await?.nodes.clone();
@@ -94,29 +93,6 @@ impl Cluster {
         }
         Ok(all)
     }
-
-    /// Makes one attempt, without hedging.
-    pub(crate) async fn send_activity_call(
-        &self,
-        address: &str,
-        call: &ActivityCall,
-    ) -> Result<v1::ActivityResponse, AttemptError> {
-        let send = |channel| {
-            let call = call.clone();
-            async move {
-                let mut client =
-                    UpkeepClient::new(channel).max_decoding_message_size(MAX_MESSAGE_BYTES);
-                match call {
-                    ActivityCall::Report(request) => {
-                        client.report_activity(with_level(request)).await
-                    }
-                    ActivityCall::Get(request) => client.get_activity(with_level(request)).await,
-                    ActivityCall::Trace(request) => client.get_trace(with_level(request)).await,
-                }
-            }
-        };
-        self.metadata.attempt(address, self.status_deadline(), &send).await
-    }
 }
 
 /// A trace of requests, from [`Cluster::trace`]. The metadata nodes end it ten seconds after its last batch.
@@ -138,13 +114,14 @@ impl RequestTrace {
             sleep_until(next_poll).await;
         }
         let continues = self.next_poll.is_some();
-        let call = ActivityCall::Trace(v1::GetTraceRequest {
+        let request = v1::GetTraceRequest {
             account: self.filter.account.clone(),
             id: self.id,
             json: encode(&self.filter)?,
             continues,
-        });
-        let result = self.cluster.send_activity_call_to_all(&call).await;
+        };
+        let ask = |node, end| self.cluster.metadata.get_trace(node, end, request.clone());
+        let result = self.cluster.ask_every_node(ask).await;
         self.next_poll = Some(Instant::now() + POLL_INTERVAL);
         let nodes = result?;
         // All gateways may report to the one node that has no room for the watch.

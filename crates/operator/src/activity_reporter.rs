@@ -1,6 +1,6 @@
 //! Sends each of a gateway's activity reports to at most one metadata node, so that no request counts twice.
 
-use crate::activity::{ActivityCall, decode, encode};
+use crate::activity::{decode, encode};
 use crate::cluster::Cluster;
 use boxed::boxed;
 use client::Error;
@@ -53,14 +53,19 @@ impl ActivityReporter {
     }
 
     async fn deliver(&mut self, report: &mut Report) -> Result<Vec<Watch>, Error> {
-        let call =
-            ActivityCall::Report(v1::ReportActivityRequest { json: encode_within_limit(report)? });
+        let request = v1::ReportActivityRequest { json: encode_within_limit(report)? };
         let map = self.cluster.cached_map().await?;
         let mut last_error = Error::unavailable("no metadata node is known");
         for _ in 0..map.nodes.len() {
             self.turn %= map.nodes.len();
             let address = &map.nodes[self.turn].address;
-            let failure = match self.cluster.send_activity_call(address, &call).await {
+            let deadline = self.cluster.status_deadline();
+            let failure = match self
+                .cluster
+                .metadata
+                .report_activity(address, deadline, request.clone())
+                .await
+            {
                 Ok(response) => return decode(&response),
                 Err(failure) => failure,
             };

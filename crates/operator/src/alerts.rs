@@ -5,7 +5,7 @@ use boxed::boxed;
 use client::Error;
 use futures::future::join_all;
 use model::Node;
-use proto::v1::{self, alerts_client::AlertsClient};
+use proto::v1;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -17,11 +17,10 @@ impl Cluster {
     #[doc(hidden)]
     #[boxed]
     pub async fn exchange_alerts(&self, nodes: &[Node], json: &[u8]) -> Vec<v1::AlertState> {
-        let send = |channel| {
-            let request = v1::AlertState { json: json.to_vec() };
-            async move { AlertsClient::new(channel).exchange_alerts(request).await }
+        let request = v1::AlertState { json: json.to_vec() };
+        let attempt = |address| {
+            self.metadata.exchange_alerts(address, self.status_deadline(), request.clone())
         };
-        let attempt = |address| self.metadata.attempt(address, self.status_deadline(), &send);
         let attempts = Vec::from_iter(nodes.iter().map(|node| attempt(node.address.as_str())));
         join_all(attempts).await.into_iter().flatten().collect()
     }
@@ -29,9 +28,7 @@ impl Cluster {
     /// Makes a node send a test message and a heartbeat.
     #[boxed]
     pub async fn test_alerts(&self, node: &Node) -> Result<v1::TestAlertsResponse, Error> {
-        let send =
-            |channel| async move { AlertsClient::new(channel).test_alerts(v1::Empty {}).await };
-        let response = self.metadata.attempt(&node.address, Instant::now() + TEST_TIMEOUT, &send);
+        let response = self.metadata.test_alerts(&node.address, Instant::now() + TEST_TIMEOUT);
         response.await.map_err(|failure| failure.error.into())
     }
 }

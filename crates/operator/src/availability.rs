@@ -4,8 +4,11 @@ use crate::cluster::Cluster;
 use boxed::boxed;
 use client::Error;
 use futures::{StreamExt, stream::FuturesUnordered};
-use model::{ClusterMap, GatewayChecks, NodeId, Partition, PartitionId};
-use proto::v1::{self, upkeep_client::UpkeepClient};
+use model::{
+    ClusterMap, GatewayChecks, Partition, PartitionId,
+    report::{GatewayStatus, LinkReport, NodeStatus},
+};
+use proto::v1;
 
 /// The requests that partitions serve.
 #[doc(hidden)]
@@ -76,20 +79,17 @@ impl Cluster {
     #[boxed]
     pub async fn report_gateway(&self, gateway: &str, report: GatewayReport) -> Result<(), Error> {
         let GatewayReport { fault, serving, checks, separate, stopped } = report;
-        let request = v1::GatewayStatus {
+        let status = GatewayStatus {
             gateway: gateway.to_owned(),
             stalled: fault == Some(GatewayFault::Stalled),
             serving,
             cut_off: fault == Some(GatewayFault::CutOff),
-            checks: Some(checks.into()),
+            checks,
             separate,
             stopped,
         };
-        self.send_to_every_node(|channel| {
-            let request = request.clone();
-            async move { UpkeepClient::new(channel).report_gateway(request).await }
-        })
-        .await
+        self.send_to_every_node(|node, end| self.metadata.report_gateway(node, end, status.clone()))
+            .await
     }
 
     /// Ends the warning about a separate gateway that will not return. `gateway` is its host and first port.
@@ -100,13 +100,11 @@ impl Cluster {
     pub async fn forget_gateway(&self, gateway: &str) -> Result<(), Error> {
         let mut outcome = Err(Error::unavailable("the cluster has no metadata node"));
         for node in &self.cached_map().await?.nodes {
-            let send = |channel| async move {
-                let request = v1::ForgetGatewayRequest { gateway: gateway.to_owned() };
-                UpkeepClient::new(channel).forget_gateway(request).await
-            };
-            let result = self.metadata.attempt(&node.address, self.status_deadline(), &send).await;
+            let request = v1::ForgetGatewayRequest { gateway: gateway.to_owned() };
+            let result =
+                self.metadata.forget_gateway(&node.address, self.status_deadline(), request).await;
             // The latest news overrules what the other nodes know.
-            outcome = outcome.or(result.map(drop).map_err(|failure| failure.error.into()));
+            outcome = outcome.or(result.map_err(|failure| failure.error.into()));
         }
         outcome
     }
@@ -124,7 +122,7 @@ impl Cluster {
         &self,
         map: &ClusterMap,
         probe_links: bool,
-    ) -> Vec<v1::NodeStatus> {
+    ) -> Vec<NodeStatus> {
         let mut responses = FuturesUnordered::new();
         for node in &map.nodes {
             responses.push(self.request_node_status(node, v1::GetStatusRequest { probe_links }));
@@ -141,7 +139,7 @@ impl Cluster {
 
 fn is_own_fault(
     map: &ClusterMap,
-    statuses: &[v1::NodeStatus],
+    statuses: &[NodeStatus],
     gateway: &str,
     fault: GatewayFault,
 ) -> bool {
@@ -153,7 +151,7 @@ fn is_own_fault(
         let is_tested = other.serving || fault == GatewayFault::CutOff;
         other.gateway != gateway && is_tested && !has_fault(&other.gateway)
     });
-    let reaches_all_partitions = |probes: &v1::LinkReport| {
+    let reaches_all_partitions = |probes: &LinkReport| {
         !lacks_a_majority(map, |address| probes.links.iter().any(|link| link.address == address))
     };
     let does_cluster_work = match fault {
@@ -174,12 +172,10 @@ fn lacks_a_majority(map: &ClusterMap, is_lost: impl Fn(&str) -> bool) -> bool {
 }
 
 /// What all partitions serve, if only the nodes of `statuses` run.
-fn availability(map: &ClusterMap, statuses: &[v1::NodeStatus]) -> Availability {
+fn availability(map: &ClusterMap, statuses: &[NodeStatus]) -> Availability {
     // A Raft leader keeps its role when it loses its majority.
     let status_at = |address: &str| {
-        statuses
-            .iter()
-            .find(|it| map.node(NodeId(it.id)).is_some_and(|node| node.address == address))
+        statuses.iter().find(|it| map.node(it.id).is_some_and(|node| node.address == address))
     };
     let cannot_sync =
         |address: &str| status_at(address).is_none_or(|it| it.disk.is_some_and(|disk| disk.hangs));
@@ -194,9 +190,9 @@ fn availability(map: &ClusterMap, statuses: &[v1::NodeStatus]) -> Availability {
     ids.map(|id| availability_of(id, statuses)).fold(of_majorities, Ord::min)
 }
 
-fn availability_of(partition: PartitionId, statuses: &[v1::NodeStatus]) -> Availability {
+fn availability_of(partition: PartitionId, statuses: &[NodeStatus]) -> Availability {
     let replicas = statuses.iter().filter_map(|node| {
-        Some((node, node.replicas.iter().find(|replica| replica.partition == partition.0)?))
+        Some((node, node.replicas.iter().find(|replica| replica.partition == partition)?))
     });
     let leaders = replicas.filter(|(_, replica)| replica.state == "leader");
     let Some((node, leader)) = leaders.max_by_key(|(_, replica)| replica.term) else {

@@ -4,13 +4,13 @@ use crate::cluster::Cluster;
 use boxed::boxed;
 use client::{
     Error,
-    rpc::metadata::{CallRoute, DIRECTORY, call},
+    rpc::metadata::{DIRECTORY, call},
 };
 use model::{
     PartitionId,
     clock::{ClockState, ClockSteps},
 };
-use proto::v1::{self, directory_client::DirectoryClient, upkeep_client::UpkeepClient};
+use proto::v1::{self, directory_client::DirectoryClient};
 
 impl Cluster {
     /// Fetches what the leader of the directory partition knows of the clock.
@@ -34,8 +34,7 @@ impl Cluster {
         for partition in data.chain([PartitionId::DIRECTORY]) {
             let request_id = self.metadata.request_id();
             let request = v1::ConfirmClockRequest { request_id, partition: partition.0 };
-            let route = CallRoute::Partition(partition);
-            call!(self.metadata, route, Write, UpkeepClient::confirm_clock, request).await?;
+            self.metadata.confirm_clock(request).await?;
         }
         Ok(())
     }

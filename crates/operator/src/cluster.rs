@@ -1,19 +1,17 @@
 //! Cluster administration: the cluster map, volumes, policies and node status.
 
-use crate::node_status::node_status;
 use boxed::boxed;
 use client::{
     Client, Error,
-    rpc::metadata::{CallRoute, DIRECTORY, MAX_MESSAGE_BYTES, MetadataRpc, NodeChannel, call},
+    rpc::metadata::{AttemptError, MetadataRpc},
 };
 use diagnosis::{Finding, NodeStatus, Survey, VaultStatus};
-use futures::{StreamExt, stream};
+use futures::{StreamExt, future::join_all, stream};
 use model::{
-    AccountName, Administrative, ClusterMap, ContainerName, Node, ObjectName, Policy, SetsReport,
-    Version, Volume, VolumeId,
+    AccountName, Administrative, ClusterMap, Node, Policy, SetsReport, Volume, VolumeId,
+    report::LostObject,
 };
-use proto::v1::{self, directory_client::DirectoryClient, upkeep_client::UpkeepClient};
-use serde::Serialize;
+use proto::v1;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use tokio::time::Instant;
 
@@ -45,19 +43,6 @@ pub fn problems(map: &ClusterMap, reports: &[NodeReport]) -> Vec<Finding> {
 pub(crate) fn add_statuses(survey: &mut Survey, reports: &[NodeReport]) {
     survey.problems = problems(&survey.map, reports);
     survey.nodes = reports.iter().flat_map(|report| &report.status).cloned().collect();
-}
-
-/// An object version that is unreadable because too few of its chunks remain.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub struct LostObject {
-    /// The account.
-    pub account: AccountName,
-    /// The container.
-    pub container: ContainerName,
-    /// The object's name.
-    pub object: ObjectName,
-    /// The version.
-    pub version: Version,
 }
 
 /// Timeout of a status request. A healthy node responds from memory.
@@ -115,7 +100,7 @@ impl Cluster {
     pub(crate) async fn status_of(&self, map: &ClusterMap) -> Result<Vec<NodeReport>, Error> {
         let requests = map.nodes.clone().into_iter().map(|node| async move {
             let status = self.request_node_status(&node, v1::GetStatusRequest::default()).await;
-            NodeReport { status: status.map(node_status), node }
+            NodeReport { status, node }
         });
         let mut reports: Vec<NodeReport> =
             stream::iter(requests).buffered(MAX_CONCURRENT_NODES).collect().await;
@@ -144,7 +129,7 @@ impl Cluster {
         match survey.host_named(name) {
             Err(error) if error.kind == model::ErrorKind::NotFound => {
                 let hosts = survey.nodes.iter().filter_map(|status| {
-                    Some((survey.map.node(status.id)?.address.clone(), status.facts.host.clone()))
+                    Some((survey.map.node(status.id)?.address.clone(), status.host.clone()))
                 });
                 survey.metadata_machine_named(name, &hosts.collect(), error)
             }
@@ -156,13 +141,8 @@ impl Cluster {
     #[doc(hidden)]
     #[boxed]
     pub async fn report_vault(&self, status: &VaultStatus) -> Result<(), Error> {
-        let VaultStatus { vault, gateway, failure, token_seconds } = status.clone();
-        let request = v1::VaultStatus { vault, gateway, failure, token_seconds };
-        self.send_to_every_node(|channel| {
-            let request = request.clone();
-            async move { UpkeepClient::new(channel).report_vault(request).await }
-        })
-        .await
+        self.send_to_every_node(|node, end| self.metadata.report_vault(node, end, status.clone()))
+            .await
     }
 
     /// The same for the remotes in a gateway's settings, each with the accounts that may use it.
@@ -179,27 +159,25 @@ impl Cluster {
         });
         let request =
             v1::ReportRemotesRequest { gateway: gateway.to_owned(), remotes: remotes.collect() };
-        self.send_to_every_node(|channel| {
-            let request = request.clone();
-            async move { UpkeepClient::new(channel).report_remotes(request).await }
+        self.send_to_every_node(|node, end| {
+            self.metadata.report_remotes(node, end, request.clone())
         })
         .await
     }
 
+    /// `send` gets a node's address and a deadline.
     pub(crate) async fn send_to_every_node<F>(
         &self,
-        send: impl Fn(NodeChannel) -> F + Sync,
+        send: impl Fn(String, Instant) -> F,
     ) -> Result<(), Error>
     where
-        F: Future<Output = Result<tonic::Response<v1::Empty>, tonic::Status>> + Send,
+        F: Future<Output = Result<(), AttemptError>>,
     {
         let map = self.cached_map().await?;
-        let send = &send;
-        let attempts = Vec::from_iter(map.nodes.iter().map(|node| async move {
-            self.metadata.attempt(&node.address, self.status_deadline(), send).await
-        }));
+        let attempts =
+            map.nodes.iter().map(|node| send(node.address.clone(), self.status_deadline()));
         // `cairn cluster health` reports a node that does not respond.
-        stream::iter(attempts).buffer_unordered(MAX_CONCURRENT_NODES).count().await;
+        join_all(Vec::from_iter(attempts)).await;
         Ok(())
     }
 
@@ -211,14 +189,9 @@ impl Cluster {
         &self,
         node: &Node,
         request: v1::GetStatusRequest,
-    ) -> Result<v1::NodeStatus, Error> {
-        let send = |channel| async move {
-            DirectoryClient::new(channel)
-                .max_decoding_message_size(MAX_MESSAGE_BYTES)
-                .get_status(request)
-                .await
-        };
-        let response = self.metadata.attempt(&node.address, self.status_deadline(), &send).await;
+    ) -> Result<NodeStatus, Error> {
+        let response =
+            self.metadata.get_status(&node.address, self.status_deadline(), request).await;
         let response = response.map_err(|failure| match failure.retryable {
             true => Error::unavailable(format!(
                 "{} (ID {}; {}): start it, or restart it if it hangs; if it is lost, join a new \
@@ -230,7 +203,7 @@ impl Cluster {
             )),
             false => failure.error.into(),
         })?;
-        if response.id != node.id.0 {
+        if response.id != node.id {
             return Err(Error::unavailable(format!(
                 "metadata node {0} (ID {1}) does not respond: a node with ID {2} listens there. If \
                  that node is its replacement, run `cairn member replace {0}`",
@@ -272,18 +245,9 @@ impl Cluster {
             let mut next =
                 v1::ListLostObjectsRequest { partition: partition.id.0, ..first.clone() };
             loop {
-                let request = next.clone();
-                let route = CallRoute::Partition(partition.id);
-                let page =
-                    call!(self.metadata, route, Read, DirectoryClient::list_lost_objects, request)
-                        .await?;
+                let page = self.metadata.list_lost_objects(next.clone()).await?;
                 for object in page.objects {
-                    lost_objects.insert(LostObject {
-                        account: object.account.parse()?,
-                        container: object.container.parse()?,
-                        object: object.object.parse()?,
-                        version: Version(object.version),
-                    });
+                    lost_objects.insert(LostObject::try_from(object)?);
                 }
                 (next.after, next.lost_keys_from) = (page.next, page.lost_keys_next);
                 if next.after.is_none() && next.lost_keys_from.is_none() {
@@ -323,8 +287,7 @@ impl Cluster {
             administrative: v1::Administrative::from(administrative).into(),
             force,
         };
-        call!(self.metadata, DIRECTORY, Write, DirectoryClient::set_volume, request).await?;
-        Ok(())
+        self.metadata.set_volume(request).await
     }
 
     /// Stops the placement of new chunks on a volume.
@@ -347,8 +310,7 @@ impl Cluster {
             policy: Some(policy.checked()?.into()),
             make_default,
         };
-        call!(self.metadata, DIRECTORY, Write, DirectoryClient::set_policy, request).await?;
-        Ok(())
+        self.metadata.set_policy(request).await
     }
 
     /// Like `set_policy`, and also sets or clears the policy's volume class. Existing objects are not moved.
@@ -362,7 +324,6 @@ impl Cluster {
         let (request_id, policy) = (self.metadata.request_id(), Some(policy.checked()?.into()));
         let policy = Some(v1::SetPolicyRequest { request_id, policy, make_default });
         let request = v1::SetPolicyClassRequest { policy, class: class.map(ToString::to_string) };
-        call!(self.metadata, DIRECTORY, Write, DirectoryClient::set_policy_class, request).await?;
-        Ok(())
+        self.metadata.set_policy_class(request).await
     }
 }

@@ -2,12 +2,9 @@
 
 use crate::cluster::Cluster;
 use boxed::boxed;
-use client::{
-    Error,
-    rpc::metadata::{DIRECTORY, call},
-};
+use client::Error;
 use model::{ClusterFeatures, PoliciesBind};
-use proto::v1::{self, iam_client::IamClient};
+use proto::v1;
 
 impl Cluster {
     /// Fetches the feature level and the reach of bucket policies from the leader of the directory partition.
@@ -28,7 +25,6 @@ impl Cluster {
     pub async fn set_policies_bind(&self, bind: PoliciesBind) -> Result<(), Error> {
         let (request_id, all) = (self.metadata.request_id(), bind == PoliciesBind::All);
         let request = v1::SetPoliciesBindRequest { request_id, all };
-        call!(self.metadata, DIRECTORY, Write, IamClient::set_policies_bind, request).await?;
-        Ok(())
+        self.metadata.set_policies_bind(request).await
     }
 }

@@ -2,30 +2,18 @@
 
 use crate::cluster::Cluster;
 use boxed::boxed;
-use client::{
-    Error,
-    rpc::metadata::{DIRECTORY, call},
-};
+use client::Error;
 use diagnosis::{GatewayWorker, Survey, WorkerHealth};
-use proto::v1::{self, upkeep_client::UpkeepClient};
+use model::report::WorkerLimits;
+use proto::v1;
 use std::collections::BTreeMap;
-
-/// What an operator allows a worker now.
-#[doc(hidden)]
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct WorkerLimits {
-    /// Whether the worker is paused.
-    pub paused: bool,
-    /// The rate limit in units per second; 0 means no limit.
-    pub rate: u64,
-}
 
 impl Cluster {
     /// The health of every worker, including those in gateways.
     #[doc(hidden)]
     pub fn all_workers(survey: &Survey) -> Vec<WorkerHealth> {
         // A former leader still holds older reports for some seconds.
-        let reports = survey.nodes.iter().flat_map(|status| &status.facts.gateway_workers);
+        let reports = survey.nodes.iter().flat_map(|status| &status.gateway_workers);
         let reports = BTreeMap::from_iter(reports.map(|it| ((it.worker, &it.gateway), it.clone())));
         survey.all_workers(&Vec::from_iter(reports.into_values()))
     }
@@ -37,13 +25,9 @@ impl Cluster {
         &self,
         reports: &[GatewayWorker],
     ) -> Result<Vec<WorkerLimits>, Error> {
-        let message = |GatewayWorker { worker, gateway, busy, per_second, trouble }| {
-            v1::GatewayWorker { worker: worker.to_string(), gateway, busy, per_second, trouble }
-        };
-        let request =
-            v1::ReportWorkersRequest { workers: reports.iter().cloned().map(message).collect() };
-        let response =
-            call!(self.metadata, DIRECTORY, Read, UpkeepClient::report_workers, request).await?;
+        let workers = reports.iter().cloned().map(Into::into).collect();
+        let request = v1::ReportWorkersRequest { workers };
+        let response = self.metadata.report_workers(request).await?;
         let limits = |report: &GatewayWorker| match response.limits.get(report.worker.name()) {
             Some(limits) => WorkerLimits { paused: limits.paused, rate: limits.rate },
             None => WorkerLimits::default(),

@@ -2,13 +2,10 @@
 
 use crate::{cluster::Cluster, survey::CENSUS_TIMEOUT};
 use boxed::boxed;
-use client::{
-    Error,
-    rpc::metadata::{DIRECTORY, call},
-};
+use client::Error;
 use diagnosis::{GoalPlan, GoalRequest};
 use model::{Goal, Policy};
-use proto::v1::{self, upkeep_client::UpkeepClient};
+use proto::v1;
 
 impl Cluster {
     /// Runs a census (redundancy scan), chooses the code for a redundancy goal, and predicts the effect of setting the
@@ -36,8 +33,7 @@ impl Cluster {
             class: plan.class.as_ref().map(ToString::to_string),
             make_default: plan.make_default,
         };
-        call!(self.metadata, DIRECTORY, Write, UpkeepClient::set_goal, request).await?;
-        Ok(())
+        self.metadata.set_goal(request).await
     }
 
     /// Sets the least parity that new data may have; 0 allows every policy. Stored objects keep their code.
@@ -48,7 +44,6 @@ impl Cluster {
     pub async fn set_min_parity(&self, parity: u8) -> Result<(), Error> {
         let request_id = self.metadata.request_id();
         let request = v1::SetMinParityRequest { request_id, parity: parity.into() };
-        call!(self.metadata, DIRECTORY, Write, UpkeepClient::set_min_parity, request).await?;
-        Ok(())
+        self.metadata.set_min_parity(request).await
     }
 }

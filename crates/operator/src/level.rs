@@ -2,14 +2,11 @@
 
 use crate::cluster::{Cluster, NodeReport};
 use boxed::boxed;
-use client::{
-    Error,
-    rpc::metadata::{CallRoute, call},
-};
+use client::Error;
 use diagnosis::leaders;
 use futures::future::join_all;
 use model::{ErrorKind, NodeId, PartitionId, Subject, level::TLS_ONLY};
-use proto::v1::{self, directory_client::DirectoryClient};
+use proto::v1;
 use serde::Serialize;
 
 /// Partitions that are upgraded concurrently, so that they share a sync of the log.
@@ -127,9 +124,7 @@ impl Cluster {
             level,
             check_only,
         };
-        let route = CallRoute::Partition(partition);
-        call!(self.metadata, route, Write, DirectoryClient::raise_level, request).await?;
-        Ok(())
+        self.metadata.raise_level(request).await
     }
 }
 
@@ -152,6 +147,7 @@ mod tests {
             repairs_queued: 0,
             repairs: None,
             waiting: None,
+            stalled: false,
             searches: Vec::new(),
             level: level.unwrap_or_default() + partition,
             policies: Vec::new(),
@@ -166,7 +162,7 @@ mod tests {
             left_out: Vec::new(),
             highest_level,
             trouble: None,
-            facts: Default::default(),
+            ..Default::default()
         };
         let node = Node { id: NodeId(id), address: format!("node-{id}:1") };
         let status = level.map(|_| status).ok_or_else(|| Error::unavailable("no response"));

@@ -31,7 +31,6 @@ mod level;
 mod links;
 mod maintenance;
 mod members;
-mod node_status;
 mod outage;
 mod recovery;
 mod rewind;
@@ -43,7 +42,7 @@ mod speed;
 mod survey;
 
 pub use client_ext::ClientExt;
-pub use cluster::{Cluster, LostObject, NodeReport, problems};
+pub use cluster::{Cluster, NodeReport, problems};
 pub use diagnosis::{
     Advice, DiskStatus, DrainPlan, Explanation, Finding, GoalPlan, GoalRequest, GoalStatus, Health,
     Kind, NodeStatus, Note, RebalancePlan, RecoveryReport, RepairStatus, ReplicaStatus, Report,
@@ -52,6 +51,7 @@ pub use diagnosis::{
 pub use explain::{Explained, Fitness, explain_object};
 pub use level::Levels;
 pub use members::OneTimeToken;
+pub use model::report::LostObject;
 pub use rewind::{
     EditedObject, IrreversibleChange, KeptObject, RewindContainer, RewindFailure, RewindReport,
 };
@@ -63,8 +63,8 @@ pub use {
     activity::RequestTrace,
     activity_reporter::ActivityReporter,
     availability::{Availability, GatewayFault, GatewayReport},
-    gateway_workers::WorkerLimits,
     members::Welcome,
+    model::report::WorkerLimits,
     recovery::{KeepReason, LostEntry, LostPage},
     sites::Sites,
 };

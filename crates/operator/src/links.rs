@@ -1,15 +1,15 @@
 //! The links between daemons: each daemon probes and reports its own, and an operator's client combines the reports.
 
-use crate::{
-    cluster::{Cluster, NodeReport, add_statuses},
-    node_status::node_status,
-};
+use crate::cluster::{Cluster, NodeReport, add_statuses};
 use boxed::boxed;
 use client::Error;
 use diagnosis::{Finding, NodeStatus, Survey, daemon_findings, unresponsive_disks};
 use futures::future::try_join_all;
-use model::{ClusterMap, Liveness, NodeId};
-use proto::v1::{self, upkeep_client::UpkeepClient};
+use model::{
+    ClusterMap, Liveness, NodeId,
+    report::{LinkReport, ProbeFault},
+};
+use proto::v1;
 use std::{collections::BTreeSet, convert::Infallible, time::Duration};
 use tokio::time::{sleep, timeout};
 
@@ -40,7 +40,7 @@ impl Cluster {
                 turn = self.probe_in_turn(&map, daemon, turn);
             }
             sleep(PROBE_LEAD).await;
-            let report = v1::LinkReport {
+            let report = LinkReport {
                 daemon: daemon.to_owned(),
                 links: links.faults(),
                 processors_exhausted: transport::load::are_processors_exhausted(),
@@ -48,10 +48,7 @@ impl Cluster {
             let has_news = !report.links.is_empty() || report.processors_exhausted;
             let send = async {
                 if has_news || has_reported {
-                    let send = |channel| {
-                        let report = report.clone();
-                        async move { UpkeepClient::new(channel).report_links(report).await }
-                    };
+                    let send = |node, end| self.metadata.report_links(node, end, report.clone());
                     drop(self.send_to_every_node(send).await);
                 }
             };
@@ -100,7 +97,9 @@ impl Cluster {
     /// reason, this renews the statuses in a survey a moment later, and returns them.
     #[boxed]
     pub(crate) async fn confirm_links(&self, survey: &mut Survey) -> Option<Vec<NodeReport>> {
-        let has_refusal = survey.nodes.iter().any(|status| status.facts.has_refusal);
+        let reports = survey.nodes.iter().flat_map(|status| &status.links);
+        let has_refusal =
+            reports.flat_map(|report| &report.links).any(|link| link.fault == ProbeFault::Refused);
         if !has_refusal || !has_broken_link(&survey.map, &survey.nodes) {
             return None;
         }
@@ -118,8 +117,7 @@ impl Cluster {
     ) -> Result<Vec<NodeStatus>, Error> {
         let request = v1::GetStatusRequest { probe_links: true };
         let nodes = nodes.iter().filter_map(|id| map.node(*id));
-        let messages = try_join_all(nodes.map(|node| self.request_node_status(node, request)));
-        Ok(messages.await?.into_iter().map(node_status).collect())
+        try_join_all(nodes.map(|node| self.request_node_status(node, request))).await
     }
 
     /// The map as this process sees it: volumes that it cannot reach are down.

@@ -2,10 +2,7 @@
 
 use crate::{cluster::Cluster, survey::CENSUS_TIMEOUT};
 use boxed::boxed;
-use client::{
-    Error,
-    rpc::metadata::{CallRoute, DIRECTORY, call},
-};
+use client::Error;
 use diagnosis::{DrainPlan, Topic, advice, words};
 use futures::{
     StreamExt, TryStreamExt,
@@ -15,9 +12,7 @@ use model::{
     Administrative, ErrorKind, Garbage, PartitionId, Subject, VolumeId, Worker, WorkerChange,
     WorkerSetting,
 };
-use proto::v1::{
-    self, mark_volume_request::Mark, set_worker_request::Value, upkeep_client::UpkeepClient,
-};
+use proto::v1::{self, mark_volume_request::Mark, set_worker_request::Value};
 use std::time::Duration;
 
 impl Cluster {
@@ -38,8 +33,7 @@ impl Cluster {
             period_seconds: change.period_seconds.map(|value| Value { value }),
             run: change.run,
         };
-        let response =
-            call!(self.metadata, DIRECTORY, Write, UpkeepClient::set_worker, request).await?;
+        let response = self.metadata.set_worker(request).await?;
         Ok(response.setting.as_ref().map(proto::convert::setting_from).unwrap_or_default())
     }
 
@@ -124,8 +118,7 @@ impl Cluster {
     async fn mark_volume(&self, volume: VolumeId, mark: Mark) -> Result<(), Error> {
         let request_id = self.metadata.request_id();
         let request = v1::MarkVolumeRequest { request_id, volume: volume.0, mark: Some(mark) };
-        call!(self.metadata, DIRECTORY, Write, UpkeepClient::mark_volume, request).await?;
-        Ok(())
+        self.metadata.mark_volume(request).await
     }
 
     /// Streams pages of a volume's orphan chunks, followed by the chunks in its trash.
@@ -162,8 +155,7 @@ impl Cluster {
             trash,
             from: cursor,
         };
-        let route = CallRoute::Partition(partition);
-        let page = call!(self.metadata, route, Read, UpkeepClient::list_garbage, request).await?;
+        let page = self.metadata.list_garbage(request).await?;
         let mut chunks = Vec::new();
         for v1::list_garbage_response::Chunk { chunk, bytes, written_for } in page.chunks {
             chunks.push(Garbage { chunk: chunk.parse()?, in_trash: trash, bytes, written_for });

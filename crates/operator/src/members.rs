@@ -2,10 +2,7 @@
 
 use crate::cluster::Cluster;
 use boxed::boxed;
-use client::{
-    Client, Error,
-    rpc::metadata::{DIRECTORY, call},
-};
+use client::{Client, Error};
 use model::{MembersReport, NodeId, TokenKind, User, UserName};
 use proto::v1::{self, membership_client::MembershipClient};
 use std::time::Duration;
@@ -32,9 +29,7 @@ impl Cluster {
     /// Returns the metadata nodes and the progress of any membership change.
     #[boxed]
     pub async fn members(&self) -> Result<MembersReport, Error> {
-        Ok(call!(self.metadata, DIRECTORY, Read, MembershipClient::get_members, v1::Empty {})
-            .await?
-            .into())
+        self.metadata.get_members().await
     }
 
     /// Replaces a member, given by ID or address, with a node that has joined. Returns the departing nodes, which
@@ -56,9 +51,7 @@ impl Cluster {
         replace: bool,
     ) -> Result<Vec<NodeId>, Error> {
         let request = v1::ChangeMembersRequest { nodes, replace };
-        let response =
-            call!(self.metadata, DIRECTORY, Write, MembershipClient::change_members, request)
-                .await?;
+        let response = self.metadata.change_members(request).await?;
         Ok(response.leaving.into_iter().map(NodeId).collect())
     }
 
@@ -109,8 +102,7 @@ impl Cluster {
                 TokenKind::Console(user) => Some(user.to_string()),
             },
         };
-        let response =
-            call!(self.metadata, DIRECTORY, Write, MembershipClient::create_token, request).await?;
+        let response = self.metadata.create_token(request).await?;
         let public_key = response.public_key.try_into().map_err(|_| {
             Error::invalid("the cluster sent a public key that does not have 32 bytes")
         })?;

@@ -5,7 +5,7 @@ use boxed::boxed;
 use bytes::Bytes;
 use client::{
     Error,
-    rpc::metadata::{CallRoute, DIRECTORY, call},
+    rpc::metadata::{DIRECTORY, call},
 };
 use diagnosis::{RecoveryProgress, RecoveryReport, UnregisteredServer};
 use futures::{Stream, StreamExt, TryStreamExt, stream};
@@ -143,11 +143,7 @@ impl Cluster {
             }
         }
         let mut unregistered =
-            Vec::from_iter(servers.into_iter().map(|server| UnregisteredServer {
-                address: server.address,
-                volumes: server.volumes,
-                unopened: server.unopened,
-            }));
+            servers.into_iter().map(UnregisteredServer::try_from).collect::<Result<Vec<_>, _>>()?;
         unregistered.sort();
         unregistered.dedup_by(|a, b| a.address == b.address);
         let mut unopened = diagnosis::unopened_volumes(&map);
@@ -173,9 +169,7 @@ impl Cluster {
             request_id: self.metadata.request_id(),
             volumes: searched.iter().map(|id| id.0).collect(),
         };
-        call!(self.metadata, DIRECTORY, Write, RecoveriesClient::record_salvage, request)
-            .await
-            .map(drop)
+        self.metadata.record_salvage(request).await
     }
 
     /// Lists a page of a partition's versions and open uploads that cannot be read. With `applies`, also drops those
@@ -192,11 +186,10 @@ impl Cluster {
         let (from, left) = start;
         let left = v1::Losses::from(left).into();
         let request = v1::DropLostRequest { partition: id.0, from: from.0.to_vec(), left, force };
-        let route = CallRoute::Partition(id);
         let page = if applies {
-            call!(self.metadata, route, Write, RecoveriesClient::drop_lost, request).await?
+            self.metadata.drop_lost(request).await?
         } else {
-            call!(self.metadata, route, Read, RecoveriesClient::plan_drop_lost, request).await?
+            self.metadata.plan_drop_lost(request).await?
         };
         let next = BlobId::try_from(&page.next[..]).ok().map(|blob| (blob, page.left().into()));
         let entries = page.entries.into_iter().map(lost_entry).collect::<Result<_, _>>()?;
@@ -208,14 +201,7 @@ impl Cluster {
         id: PartitionId,
     ) -> Result<v1::GetRecoveryResponse, Error> {
         let request = v1::GetRecoveryRequest { partition: id.0 };
-        call!(
-            self.metadata,
-            CallRoute::Partition(id),
-            Read,
-            RecoveriesClient::get_recovery,
-            request
-        )
-        .await
+        self.metadata.get_recovery(request).await
     }
 
     /// Finishes a recovery: unclaimed chunks become garbage, and the suspended workers resume. Idempotent.
@@ -237,14 +223,7 @@ impl Cluster {
                     force,
                     dry: is_dry_run,
                 };
-                call!(
-                    self.metadata,
-                    CallRoute::Partition(id),
-                    Write,
-                    RecoveriesClient::finish_recovery,
-                    request
-                )
-                .await?;
+                self.metadata.finish_recovery(request).await?;
             }
         }
         // The operator has seen the number of unclaimed chunks, so let garbage collection delete them without a second
@@ -269,9 +248,7 @@ impl Cluster {
             account: account.to_string(),
             container: container.to_string(),
         };
-        call!(self.metadata, DIRECTORY, Read, RecoveriesClient::claim_recovered, request)
-            .await
-            .map(drop)
+        self.metadata.claim_recovered(request).await
     }
 
     /// Returns a page of a partition's blobs that the backup does not reference, and the start of the next page. For

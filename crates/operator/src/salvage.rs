@@ -2,12 +2,9 @@
 
 use crate::cluster::Cluster;
 use boxed::boxed;
-use client::{
-    Error,
-    rpc::metadata::{CallRoute, call},
-};
+use client::{Error, rpc::metadata::CallRoute};
 use model::{BlobId, ContainerId, ObjectName, PartitionId, Recovery, Remains};
-use proto::v1::{self, recoveries_client::RecoveriesClient};
+use proto::v1;
 
 #[doc(hidden)]
 impl Cluster {
@@ -35,14 +32,7 @@ impl Cluster {
     ) -> Result<(Vec<Remains>, Option<BlobId>), Error> {
         let request =
             v1::ListUnclaimedRequest { partition: id.0, from: from.0.to_vec(), with_open_parts };
-        let page = call!(
-            self.metadata,
-            CallRoute::Partition(id),
-            Read,
-            RecoveriesClient::list_unclaimed,
-            request
-        )
-        .await?;
+        let page = self.metadata.list_unclaimed(request).await?;
         let blobs = page.blobs.into_iter().map(Remains::try_from).collect::<Result<_, _>>()?;
         Ok((blobs, BlobId::try_from(&page.next[..]).ok()))
     }
@@ -59,14 +49,8 @@ impl Cluster {
             container_id: container.0.to_vec(),
             object: object.map(ToString::to_string),
         };
-        let response = call!(
-            self.metadata,
-            CallRoute::Slot(container.slot()),
-            Read,
-            RecoveriesClient::find_deletion,
-            request
-        )
-        .await?;
+        let response =
+            self.metadata.find_deletion(CallRoute::Slot(container.slot()), request).await?;
         Ok(response.deleted)
     }
 }

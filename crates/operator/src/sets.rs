@@ -4,14 +4,13 @@ use crate::cluster::Cluster;
 use boxed::boxed;
 use client::{
     Error,
-    rpc::metadata::{CallRoute, DIRECTORY, call},
+    rpc::metadata::{CallRoute, call},
 };
 use futures::future::join_all;
 use model::{ErrorKind, PartitionId, SetId, SetsReport};
 use proto::v1::{
     self,
     change_sets_request::{Change, Move},
-    membership_client::MembershipClient,
     metadata_client::MetadataClient,
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -79,8 +78,7 @@ impl Cluster {
     /// Returns the replica sets, and the running and planned moves of partitions.
     #[boxed]
     pub async fn sets(&self) -> Result<SetsReport, Error> {
-        let report =
-            call!(self.metadata, DIRECTORY, Read, MembershipClient::get_sets, v1::Empty {}).await?;
+        let report = self.metadata.get_sets().await?;
         Ok(SetsReport::try_from(report)?)
     }
 
@@ -88,8 +86,7 @@ impl Cluster {
     #[boxed]
     pub async fn change_sets(&self, order: SetOrder) -> Result<SetsReport, Error> {
         let request = v1::ChangeSetsRequest { change: Some(order.to_change()), plan: false };
-        let report =
-            call!(self.metadata, DIRECTORY, Write, MembershipClient::change_sets, request).await?;
+        let report = self.metadata.change_sets(request).await?;
         Ok(SetsReport::try_from(report)?)
     }
 
@@ -97,8 +94,7 @@ impl Cluster {
     #[boxed]
     pub async fn plan_sets(&self, order: SetOrder) -> Result<SetsReport, Error> {
         let request = v1::ChangeSetsRequest { change: Some(order.to_change()), plan: true };
-        let report =
-            call!(self.metadata, DIRECTORY, Read, MembershipClient::change_sets, request).await?;
+        let report = self.metadata.change_sets(request).await?;
         Ok(SetsReport::try_from(report)?)
     }
 }

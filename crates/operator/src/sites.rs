@@ -3,7 +3,7 @@
 use boxed::boxed;
 use client::{
     Client, Error, decode_site_record as decode, encode_site_record as encode, list_sites,
-    rpc::metadata::{DIRECTORY, call},
+    rpc::metadata::DIRECTORY,
 };
 use model::{
     AccountName, AccountNumber, ContainerName, ErrorKind, Subject,
@@ -11,7 +11,7 @@ use model::{
         AccountMirror, Remote, SharedChange, SharedName, SharedOutcome, SharedState, SiteList,
     },
 };
-use proto::v1::{self, sites_client::SitesClient};
+use proto::v1;
 
 /// Maximum attempts of an update that loses against concurrent ones.
 const MAX_ATTEMPTS: usize = 64;
@@ -21,14 +21,6 @@ pub type MirrorChange<'a> = &'a (dyn Fn(&mut AccountMirror) -> Result<(), Error>
 
 /// The same, if it cannot fail.
 pub type OrderedChange<'a> = &'a (dyn Fn(&mut AccountMirror) + Sync);
-
-/// Sends a call to the directory, and awaits the response.
-macro_rules! send {
-    ($sites:expr, $effect:ident, $method:ident, $request:expr) => {{
-        let metadata = $sites.client.metadata();
-        call!(metadata, DIRECTORY, $effect, SitesClient::$method, $request).await
-    }};
-}
 
 /// The API for remotes and account mirrors. It needs the role `operator`.
 #[doc(hidden)]
@@ -57,7 +49,7 @@ impl Sites {
             remote: Some(encode(remote)?),
             secret: secret.to_owned(),
         };
-        send!(self, Write, set_remote, request).map(drop)
+        self.client.metadata().set_remote(request).await
     }
 
     /// Removes a remote, unless an account mirror uses it.
@@ -68,7 +60,7 @@ impl Sites {
             name: name.to_owned(),
             ..Default::default()
         };
-        send!(self, Write, set_remote, request).map(drop)
+        self.client.metadata().set_remote(request).await
     }
 
     /// Returns an account's mirror, if it has one.
@@ -91,8 +83,8 @@ impl Sites {
         };
         let is_progress_of_daemon = mirror.order > 0 && self.client.logged_in_user().is_none();
         let response = match is_progress_of_daemon {
-            true => send!(self, Write, record_account_mirror, request)?,
-            false => send!(self, Write, set_account_mirror, request)?,
+            true => self.client.metadata().record_account_mirror(request).await?,
+            false => self.client.metadata().set_account_mirror(request).await?,
         };
         Ok(AccountMirror { revision: response.revision, order: response.order, ..mirror })
     }
@@ -154,14 +146,14 @@ impl Sites {
             name: account.to_string(),
             mirror: None,
         };
-        send!(self, Write, set_account_mirror, request).map(drop)
+        self.client.metadata().set_account_mirror(request).await.map(drop)
     }
 
     /// For gateways: lists an account's identities, access keys and marks, by name.
     #[boxed]
     pub async fn shared(&self, account: &AccountName) -> Result<Vec<SharedState>, Error> {
         let request = v1::ListSharedRequest { account: account.to_string() };
-        decode(send!(self, Read, list_shared, request)?)
+        decode(self.client.metadata().list_shared(request).await?)
     }
 
     /// For gateways: reads an item, with its secret.
@@ -172,7 +164,7 @@ impl Sites {
         name: &SharedName,
     ) -> Result<SharedChange, Error> {
         let request = self.shared_request(mirror, encode(name)?);
-        decode(send!(self, Read, export_shared, request)?)
+        decode(self.client.metadata().export_shared(request).await?)
     }
 
     /// For gateways: writes an item of the source at the replica's site.
@@ -183,14 +175,14 @@ impl Sites {
         change: &SharedChange,
     ) -> Result<SharedOutcome, Error> {
         let request = self.shared_request(mirror, encode(change)?);
-        decode(send!(self, Write, import_shared, request)?)
+        decode(self.client.metadata().import_shared(request).await?)
     }
 
     /// For gateways: records at the source that the replica has an item in this state.
     #[boxed]
     pub async fn mark(&self, mirror: &AccountMirror, state: &SharedState) -> Result<(), Error> {
         let request = self.shared_request(mirror, encode(state)?);
-        send!(self, Write, mark_shared, request).map(drop)
+        self.client.metadata().mark_shared(request).await
     }
 
     /// For gateways: records whether the source has suspended the account.
@@ -202,7 +194,7 @@ impl Sites {
     ) -> Result<(), Error> {
         let request = self.shared_request(mirror, encode(&is_suspended)?);
         let metadata = self.client.metadata();
-        call!(metadata, DIRECTORY, Write, SitesClient::follow_suspension, request).await.map(drop)
+        metadata.follow_suspension(request).await
     }
 
     /// A sentence on each thing that this site has beyond its copy of an account's identities, or of a `bucket`'s
@@ -220,7 +212,7 @@ impl Sites {
         let metadata = self.client.metadata();
         let handle = bucket.map(|bucket| self.client.handle(account, bucket));
         let route = handle.as_ref().map_or(DIRECTORY, |handle| handle.route());
-        decode(call!(metadata, route, Read, SitesClient::list_local_changes, request).await?)
+        decode(metadata.list_local_changes(route, request).await?)
     }
 
     fn shared_request(&self, mirror: &AccountMirror, record: Vec<u8>) -> v1::SharedRequest {

@@ -18,8 +18,9 @@ impl Cluster {
         let Ok(mut survey) = self.survey().await else { return from_requests };
         self.confirm_links(&mut survey).await;
         let findings = daemon_findings(&survey.map, &survey.nodes);
-        let busy = survey.nodes.iter().flat_map(|status| &status.facts.busy_daemons);
-        let busy_daemons = Vec::from_iter(busy.map(String::as_str));
+        let reports = survey.nodes.iter().flat_map(|status| &status.links);
+        let busy = reports.filter(|report| report.processors_exhausted);
+        let busy_daemons = Vec::from_iter(busy.map(|report| report.daemon.as_str()));
         SpeedReport::with_busy_daemons(activity, Some(&survey), &findings, &busy_daemons)
     }
 }

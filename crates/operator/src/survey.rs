@@ -2,14 +2,11 @@
 
 use crate::cluster::{Cluster, MAX_CONCURRENT_NODES, add_statuses};
 use boxed::boxed;
-use client::{
-    Error,
-    rpc::metadata::{MAX_MESSAGE_BYTES, with_level},
-};
+use client::Error;
 use diagnosis::Survey;
 use futures::{StreamExt, stream};
 use model::{Backoff, ClusterMap, Node, NodeId, Upkeep};
-use proto::v1::{self, upkeep_client::UpkeepClient};
+use proto::v1;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
 
@@ -153,10 +150,10 @@ impl Cluster {
         let (mut reports, mut failure) = (Vec::new(), None);
         for (node, response) in map.nodes.iter().zip(responses) {
             match response {
-                Ok((report, is_waking)) => {
+                Ok(report) => {
                     if let Some(census) = &mut census {
                         census.started_by.insert(node.id);
-                        census.is_waking |= is_waking;
+                        census.is_waking |= report.waking;
                     }
                     reports.push(report);
                 }
@@ -177,21 +174,12 @@ impl Cluster {
         Ok(survey)
     }
 
-    /// A node's report, and whether the node waits for sleeping disks.
     async fn fetch_maintenance_report(
         &self,
         node: Node,
         request: v1::GetUpkeepRequest,
-    ) -> Result<(Upkeep, bool), Error> {
-        let send = |channel| async move {
-            UpkeepClient::new(channel)
-                .max_decoding_message_size(MAX_MESSAGE_BYTES)
-                .get_upkeep(with_level(request))
-                .await
-        };
-        let response = self.metadata.attempt(&node.address, self.status_deadline(), &send).await;
-        let report = response.map_err(|failure| failure.error)?;
-        let is_waking = report.waking;
-        Ok((report.try_into()?, is_waking))
+    ) -> Result<Upkeep, Error> {
+        let report = self.metadata.get_upkeep(&node.address, self.status_deadline(), request).await;
+        Ok(report.map_err(|failure| failure.error)?)
     }
 }

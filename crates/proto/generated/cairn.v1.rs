@@ -788,22 +788,25 @@ pub struct Absence {
     /// The path that the server keeps free for the volume, or for its replacement.
     #[prost(message, optional, tag = "1")]
     pub empty_path: ::core::option::Option<EmptyPath>,
-    /// The number of the server's paths that fail to open.
+    /// The number of the server's paths that fail to open. An error names no volume, so this one may
+    /// be at any of them.
     #[prost(uint32, tag = "2")]
     pub unopened_paths: u32,
 }
 /// A configured path that had a volume, and has none now.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct EmptyPath {
+    /// The directory that a volume would have.
     #[prost(string, tag = "1")]
     pub path: ::prost::alloc::string::String,
-    /// The missing volume for which the path is kept free; empty if there is none.
+    /// The missing volume for which the path is kept free; empty if there is none. After mounts have
+    /// shifted, that volume was last seen at another path.
     #[prost(string, tag = "2")]
     pub identity: ::prost::alloc::string::String,
     /// Whether an empty file system is mounted there.
     #[prost(bool, tag = "3")]
     pub has_new_disk: bool,
-    /// Whether the path is on the file system of a working volume.
+    /// Whether the path is on the file system of a working volume, as the volumes of a trial are.
     #[prost(bool, tag = "4")]
     pub is_beside_volumes: bool,
 }
@@ -953,38 +956,48 @@ pub struct Goals {
     #[prost(uint32, tag = "4")]
     pub min_parity: u32,
 }
-/// The result of a gateway's last check of a Vault. The fields are as in `diagnosis::VaultStatus`.
+/// The result of a gateway's last check of a Vault.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct VaultStatus {
+    /// The Vault's name in the gateway's settings.
     #[prost(string, tag = "1")]
     pub vault: ::prost::alloc::string::String,
+    /// The gateway's host and first port.
     #[prost(string, tag = "2")]
     pub gateway: ::prost::alloc::string::String,
+    /// Why the check failed. Completes "Vault NAME".
     #[prost(string, optional, tag = "3")]
     pub failure: ::core::option::Option<::prost::alloc::string::String>,
+    /// The token's remaining seconds, if they are few and no renewal extends them.
     #[prost(uint64, optional, tag = "4")]
     pub token_seconds: ::core::option::Option<u64>,
 }
-/// The state of a worker in one gateway. The fields are as in `diagnosis::GatewayWorker`.
+/// The state of a worker in one gateway.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GatewayWorker {
+    /// The worker.
     #[prost(string, tag = "1")]
     pub worker: ::prost::alloc::string::String,
+    /// The gateway's host and first port.
     #[prost(string, tag = "2")]
     pub gateway: ::prost::alloc::string::String,
+    /// Whether a job is running.
     #[prost(bool, tag = "3")]
     pub busy: bool,
+    /// Recent throughput, in units of work per second.
     #[prost(uint64, tag = "4")]
     pub per_second: u64,
+    /// A recent panic.
     #[prost(string, optional, tag = "5")]
     pub trouble: ::core::option::Option<::prost::alloc::string::String>,
 }
-/// The faulty links from one daemon to servers of the cluster.
+/// The servers that a daemon reaches poorly or not at all.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct LinkReport {
     /// The daemon's address in the cluster map, or the name of a gateway.
     #[prost(string, tag = "1")]
     pub daemon: ::prost::alloc::string::String,
+    /// The faulty links.
     #[prost(message, repeated, tag = "2")]
     pub links: ::prost::alloc::vec::Vec<link_report::Link>,
     /// Whether the daemon needs more processor time than it gets.
@@ -993,11 +1006,13 @@ pub struct LinkReport {
 }
 /// Nested message and enum types in `LinkReport`.
 pub mod link_report {
+    /// A faulty link to a server.
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
     pub struct Link {
         /// The server's address.
         #[prost(string, tag = "1")]
         pub address: ::prost::alloc::string::String,
+        /// What is wrong.
         #[prost(enumeration = "Fault", tag = "2")]
         pub fault: i32,
         /// On a slow link, the time that a probe takes. Otherwise for how long the probes have failed.
@@ -1051,7 +1066,7 @@ pub mod link_report {
         }
     }
 }
-/// Whether a gateway can serve.
+/// A gateway's report about itself.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GatewayStatus {
     /// The gateway's host and first port.
@@ -1066,6 +1081,7 @@ pub struct GatewayStatus {
     /// Whether requests have advanced since the previous report.
     #[prost(bool, tag = "4")]
     pub serving: bool,
+    /// The result of its own checks; empty from release 0.5.
     #[prost(message, optional, tag = "5")]
     pub checks: ::core::option::Option<GatewayChecks>,
     /// Whether the gateway is a process of its own. No other sign shows that such a one is dead.
@@ -1075,26 +1091,34 @@ pub struct GatewayStatus {
     #[prost(bool, tag = "7")]
     pub stopped: bool,
 }
-/// The fields are as in `model::GatewayChecks`.
+/// The result of a gateway's periodic checks. The texts are for people, and quote no secret.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GatewayChecks {
+    /// The HTTPS certificate in use.
     #[prost(message, optional, tag = "1")]
     pub certificate: ::core::option::Option<gateway_checks::Certificate>,
+    /// Why files with certificates, tokens or secrets cannot be loaded.
     #[prost(string, repeated, tag = "2")]
     pub rejected_files: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Why the keys of OIDC providers cannot be read.
     #[prost(string, repeated, tag = "3")]
     pub oidc_failures: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Why the audit log cannot be written or uploaded.
     #[prost(string, optional, tag = "4")]
     pub audit_trouble: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// Nested message and enum types in `GatewayChecks`.
 pub mod gateway_checks {
+    /// The validity of a certificate, by the gateway's clock.
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
     pub struct Certificate {
+        /// Its file.
         #[prost(string, tag = "1")]
         pub path: ::prost::alloc::string::String,
+        /// Negative if the certificate is not valid yet.
         #[prost(sint64, tag = "2")]
         pub age_seconds: i64,
+        /// Negative if it has expired.
         #[prost(sint64, tag = "3")]
         pub seconds_left: i64,
     }
@@ -5049,14 +5073,19 @@ pub struct ListLostObjectsResponse {
 }
 /// Nested message and enum types in `ListLostObjectsResponse`.
 pub mod list_lost_objects_response {
+    /// An object version that is unreadable because too few of its chunks remain.
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
     pub struct Object {
+        /// The account.
         #[prost(string, tag = "1")]
         pub account: ::prost::alloc::string::String,
+        /// The container.
         #[prost(string, tag = "2")]
         pub container: ::prost::alloc::string::String,
+        /// The object's name.
         #[prost(string, tag = "3")]
         pub object: ::prost::alloc::string::String,
+        /// The version.
         #[prost(uint64, tag = "4")]
         pub version: u64,
     }
@@ -5068,27 +5097,31 @@ pub struct LostMetachunk {
     #[prost(uint32, tag = "2")]
     pub metachunk: u32,
 }
+/// The status of one metadata node.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct NodeStatus {
+    /// The node.
     #[prost(uint64, tag = "1")]
     pub id: u64,
+    /// The version of its software.
     #[prost(string, tag = "2")]
     pub version: ::prost::alloc::string::String,
+    /// The replicas it hosts.
     #[prost(message, repeated, tag = "3")]
     pub replicas: ::prost::alloc::vec::Vec<node_status::Replica>,
     /// Volumes whose last heartbeat here is too old, or that sent none since this node started.
     #[prost(uint32, repeated, tag = "4")]
     pub unheard: ::prost::alloc::vec::Vec<u32>,
-    /// The disk of the data directory.
+    /// The disk of its data directory, once it has been checked.
     #[prost(message, optional, tag = "5")]
     pub disk: ::core::option::Option<node_status::Disk>,
-    /// Configured volumes that chunk servers could not open, each with the server and the reason.
+    /// Configured volumes that chunk servers do not serve, with one message each.
     #[prost(string, repeated, tag = "6")]
     pub left_out: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// The highest feature level that the node supports.
+    /// The highest feature level that the node's software supports.
     #[prost(uint32, tag = "7")]
     pub highest_level: u32,
-    /// An error that prevents the whole node from serving; otherwise empty.
+    /// Why the node cannot serve, apart from its disk and from partitions without a leader.
     #[prost(string, tag = "8")]
     pub trouble: ::prost::alloc::string::String,
     /// Whether the cluster was restored, and no operator has finished the recovery.
@@ -5173,48 +5206,59 @@ pub struct NodeStatus {
 }
 /// Nested message and enum types in `NodeStatus`.
 pub mod node_status {
+    /// The typical times of a sync of the log.
     #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
     pub struct SlowSyncs {
-        /// The typical time of a sync on this node, and on its peers.
+        /// On this node.
         #[prost(uint32, tag = "1")]
         pub millis: u32,
+        /// On its peers.
         #[prost(uint32, tag = "2")]
         pub peer_millis: u32,
     }
+    /// The status of a partition's replica.
     #[derive(Clone, PartialEq, ::prost::Message)]
     pub struct Replica {
+        /// Its partition.
         #[prost(uint32, tag = "1")]
         pub partition: u32,
-        /// leader, follower, learner, candidate, shutdown
+        /// `leader`, `follower`, `learner`, `candidate` or `shutdown`.
         #[prost(string, tag = "2")]
         pub state: ::prost::alloc::string::String,
+        /// The leader it follows.
         #[prost(uint64, optional, tag = "3")]
         pub leader: ::core::option::Option<u64>,
+        /// Its Raft term.
         #[prost(uint64, tag = "4")]
         pub term: u64,
+        /// The last entry of its log.
         #[prost(uint64, tag = "5")]
         pub last_log: u64,
+        /// The last entry it applied.
         #[prost(uint64, tag = "6")]
         pub applied: u64,
+        /// The last entry its snapshot holds.
         #[prost(uint64, tag = "7")]
         pub snapshot: u64,
+        /// Chunks that wait to be deleted.
         #[prost(uint64, tag = "8")]
         pub deletions_queued: u64,
+        /// Metachunks that wait to be repaired.
         #[prost(uint64, tag = "9")]
         pub repairs_queued: u64,
-        /// Only on a leader: its repairs since it was elected.
+        /// On a leader: repair statistics since its election.
         #[prost(message, optional, tag = "10")]
         pub repairs: ::core::option::Option<Repairs>,
         /// The searches for chunks on lost volumes.
         #[prost(message, repeated, tag = "11")]
         pub searches: ::prost::alloc::vec::Vec<Search>,
-        /// The partition's feature level.
+        /// The partition's feature level, as applied by this replica.
         #[prost(uint32, tag = "12")]
         pub level: u32,
-        /// Only on a leader: the policies that its containers use.
+        /// On a leader: the policies of the partition's containers, as far as they have been scanned.
         #[prost(string, repeated, tag = "13")]
         pub policies: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-        /// Absent if the partition has no inline data.
+        /// The inline objects that are not packed yet, if any.
         #[prost(message, optional, tag = "14")]
         pub waiting: ::core::option::Option<Waiting>,
         /// Whether work waits for the replica, and none of it completes.
@@ -5226,24 +5270,25 @@ pub mod node_status {
     pub struct Copies {
         /// Whether the operator has switched the copies off.
         #[prost(bool, tag = "1")]
-        pub off: bool,
+        pub is_off: bool,
         /// The number of copies that are kept up to date.
         #[prost(uint32, tag = "2")]
         pub current: u32,
-        /// The number of copies that a start needs to take the metadata over; 0 before the first copy is complete.
+        /// The number of copies that a start needs to take the metadata over; 0 before the first copy is
+        /// complete.
         #[prost(uint32, tag = "3")]
         pub needed: u32,
         /// The time for which an acknowledged change may be missing from the copies.
         #[prost(uint64, tag = "4")]
         pub lag_millis: u64,
-        /// Why changes are not copied to enough disks; otherwise empty.
+        /// Why changes are not copied to enough disks.
         #[prost(string, tag = "5")]
         pub trouble: ::prost::alloc::string::String,
         /// The number of volumes that would be lost together with the metadata.
         #[prost(uint32, tag = "6")]
         pub volumes_on_system_disk: u32,
     }
-    /// The shares of a single server's secret on its data disks.
+    /// What the data disks of a single server hold of its secret.
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
     pub struct Shares {
         /// The working disks that have a share.
@@ -5252,83 +5297,97 @@ pub mod node_status {
         /// The number of disks that give the secret together.
         #[prost(uint32, tag = "2")]
         pub needed: u32,
-        /// Why shares cannot be read or written; otherwise empty.
+        /// Why shares cannot be read or written.
         #[prost(string, tag = "3")]
         pub trouble: ::prost::alloc::string::String,
     }
-    /// Small objects whose data is inline in the metadata and not packed yet.
+    /// A partition's packing backlog: inline objects that are not packed yet.
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
     pub struct Waiting {
-        /// The number of these objects.
+        /// The number of unpacked objects.
         #[prost(uint64, tag = "1")]
         pub contents: u64,
+        /// Their total size in bytes.
         #[prost(uint64, tag = "2")]
         pub bytes: u64,
+        /// How long the oldest has waited.
         #[prost(uint64, tag = "3")]
         pub oldest_seconds: u64,
-        /// Only on a leader: the error of the last attempt to write a pack; empty if it succeeded.
+        /// On a leader: the error of the last pack, if it failed.
         #[prost(string, tag = "4")]
         pub trouble: ::prost::alloc::string::String,
     }
+    /// Repair statistics of a partition's leader since its election.
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
     pub struct Repairs {
+        /// Chunks rebuilt.
         #[prost(uint64, tag = "1")]
         pub repaired: u64,
+        /// Failed attempts.
         #[prost(uint64, tag = "2")]
         pub failed: u64,
+        /// Bytes rebuilt.
         #[prost(uint64, tag = "3")]
         pub bytes: u64,
+        /// The recent rebuild rate.
         #[prost(uint64, tag = "4")]
         pub bytes_per_second: u64,
-        /// Metachunks that are being repaired.
+        /// Metachunks under repair.
         #[prost(uint64, tag = "5")]
         pub active: u64,
         /// Metachunks that wait for a retry or for a volume.
         #[prost(uint64, tag = "6")]
         pub postponed: u64,
-        /// Why repair is paused; empty if it is running.
+        /// Why repairs are paused, if they are.
         #[prost(string, tag = "7")]
         pub paused: ::prost::alloc::string::String,
-        /// The error of the last failed attempt; empty if none failed.
+        /// The error of the last failed attempt, if any.
         #[prost(string, tag = "8")]
         pub trouble: ::prost::alloc::string::String,
-        /// Metachunks for which no volume can accept a chunk until another volume is available.
+        /// Metachunks with no eligible target volume until another one is available.
         #[prost(uint64, tag = "9")]
         pub without_target: u64,
-        /// Metachunks with too few chunks left, unless a volume comes back.
+        /// Metachunks of which too few chunks are left, unless a volume comes back.
         #[prost(uint64, tag = "10")]
         pub unreadable: u64,
     }
+    /// A partition's search for the chunks of a lost volume, or for further lost chunks on a volume
+    /// that is up.
     #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
     pub struct Search {
+        /// The volume.
         #[prost(uint32, tag = "1")]
         pub volume: u32,
+        /// Whether the search is complete.
         #[prost(bool, tag = "2")]
         pub done: bool,
-        /// The progress, in thousandths of the partition's slots.
+        /// Progress in thousandths.
         #[prost(uint32, tag = "3")]
         pub permille: u32,
-        /// Object versions examined.
+        /// Object versions scanned.
         #[prost(uint64, tag = "4")]
         pub versions: u64,
         /// Chunks found.
         #[prost(uint64, tag = "5")]
         pub chunks: u64,
-        /// Only on a leader: the volume's chunks in the part of the repair queue that was scanned.
+        /// The volume's chunks that remain to be rebuilt, in the part of the repair queue that was
+        /// scanned.
         #[prost(uint64, optional, tag = "6")]
         pub left: ::core::option::Option<u64>,
-        /// Whether the rest of the queue may contain more.
+        /// Whether the rest of the queue may hold more of them.
         #[prost(bool, tag = "7")]
         pub more: bool,
     }
+    /// The disk of a metadata node's data directory.
     #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
     pub struct Disk {
+        /// Bytes free.
         #[prost(uint64, tag = "1")]
         pub free: u64,
-        /// Bytes that should remain free.
+        /// The bytes that must stay free.
         #[prost(uint64, tag = "2")]
         pub reserve: u64,
-        /// Whether less than the reserve is free. The node then accepts only deletes.
+        /// Whether the node accepts only deletes: it is short of bytes or inodes, or a quota is used up.
         #[prost(bool, tag = "3")]
         pub low: bool,
         /// Whether a write to the node's log hangs.
@@ -5339,29 +5398,34 @@ pub mod node_status {
         pub frees_space: bool,
     }
 }
+/// A separate gateway whose reports have ceased.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AbsentGateway {
+    /// Its name.
     #[prost(string, tag = "1")]
     pub gateway: ::prost::alloc::string::String,
-    /// The age of its last report, or the node's uptime if that is less.
+    /// For how long the node has waited for a report.
     #[prost(uint64, tag = "2")]
     pub seconds: u64,
-    /// Whether it was told to stop, or an operator has had it forgotten.
+    /// Whether it was told to stop, or forgotten.
     #[prost(bool, tag = "3")]
     pub retired: bool,
-    /// When the node last heard of it, in microseconds of cluster time.
+    /// When the node last heard of it, in microseconds.
     #[prost(uint64, tag = "4")]
     pub time: u64,
 }
-/// A container that has a storage policy of its own.
+/// A bucket that has a storage policy of its own.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PolicyUse {
+    /// The policy.
     #[prost(string, tag = "1")]
     pub policy: ::prost::alloc::string::String,
+    /// The bucket's account.
     #[prost(string, tag = "2")]
     pub account: ::prost::alloc::string::String,
+    /// The bucket.
     #[prost(string, tag = "3")]
-    pub container: ::prost::alloc::string::String,
+    pub bucket: ::prost::alloc::string::String,
 }
 pub mod directory_client {
     use crate::rpc::client::{self, Transport, UnaryCall};
@@ -7541,9 +7605,10 @@ pub struct CheckPasswordRequest {
     #[prost(string, repeated, tag = "2")]
     pub secrets: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
-/// Empty if there is no such user.
+/// What a check of a user's password has found.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CheckPasswordResponse {
+    /// Whether the password is one of the secret keys.
     #[prost(bool, tag = "1")]
     pub is_secret_key: bool,
     /// The stored key that has this secret.
@@ -8455,137 +8520,192 @@ pub struct GetAccountUsageRequest {
     #[prost(uint32, tag = "2")]
     pub limit: u32,
 }
-/// The fields are as in `model::Sizes`.
+/// What clients have stored, without redundancy. Sums saturate.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Sizes {
+    /// The number of objects that have a current version.
     #[prost(uint64, tag = "1")]
     pub current_objects: u64,
+    /// Bytes of the current versions.
     #[prost(uint64, tag = "2")]
     pub current_bytes: u64,
+    /// The number of all other versions, without delete markers.
     #[prost(uint64, tag = "3")]
     pub old_versions: u64,
+    /// Bytes of those versions.
     #[prost(uint64, tag = "4")]
     pub old_bytes: u64,
+    /// Bytes of the parts of incomplete multipart uploads.
     #[prost(uint64, tag = "5")]
     pub upload_bytes: u64,
 }
-/// The fields are as in `model::BucketUsage`.
+/// The sizes and the quota of a bucket.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct BucketUsage {
+    /// The account that owns the bucket.
     #[prost(string, tag = "1")]
     pub account: ::prost::alloc::string::String,
+    /// The bucket's name.
     #[prost(string, tag = "2")]
     pub bucket: ::prost::alloc::string::String,
+    /// What the bucket holds.
     #[prost(message, optional, tag = "3")]
     pub sizes: ::core::option::Option<Sizes>,
+    /// The limit on the total bytes.
     #[prost(uint64, optional, tag = "4")]
     pub quota_bytes: ::core::option::Option<u64>,
+    /// The limit on the current objects.
     #[prost(uint64, optional, tag = "5")]
     pub quota_objects: ::core::option::Option<u64>,
 }
-/// The fields are as in `model::AccountUsage`.
+/// The sizes and the quota of an account.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AccountUsage {
+    /// The account's name.
     #[prost(string, tag = "1")]
     pub account: ::prost::alloc::string::String,
+    /// The number of its buckets.
     #[prost(uint64, tag = "2")]
     pub buckets: u64,
+    /// What those buckets hold.
     #[prost(message, optional, tag = "3")]
     pub sizes: ::core::option::Option<Sizes>,
+    /// The limit on the total bytes.
     #[prost(uint64, optional, tag = "4")]
     pub quota_bytes: ::core::option::Option<u64>,
+    /// The limit on the current objects.
     #[prost(uint64, optional, tag = "5")]
     pub quota_objects: ::core::option::Option<u64>,
 }
-/// The fields are as in `model::UsageReport`.
+/// The largest accounts and buckets of a cluster, or the largest buckets of one account.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct UsageReport {
+    /// The sum of all buckets, listed or not.
     #[prost(message, optional, tag = "1")]
     pub total: ::core::option::Option<Sizes>,
+    /// The number of accounts, listed or not. A cluster's report omits accounts without buckets.
     #[prost(uint64, tag = "2")]
     pub account_count: u64,
+    /// The number of buckets, listed or not.
     #[prost(uint64, tag = "3")]
     pub bucket_count: u64,
+    /// Largest first, then by name.
     #[prost(message, repeated, tag = "4")]
     pub accounts: ::prost::alloc::vec::Vec<AccountUsage>,
+    /// Largest first, then by the names of account and bucket.
     #[prost(message, repeated, tag = "5")]
     pub buckets: ::prost::alloc::vec::Vec<BucketUsage>,
 }
-/// The fields are as in `model::SpaceForecast`.
+/// When the volumes of the default policy will be full at the recent rate.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SpaceForecast {
+    /// The time over which the rate was observed.
     #[prost(uint64, tag = "1")]
     pub observed_seconds: u64,
+    /// The growth of the used space on the disks.
     #[prost(sint64, tag = "2")]
     pub bytes_per_day: i64,
+    /// The free space on the disks that uploads can still fill.
     #[prost(uint64, tag = "3")]
     pub writable_bytes: u64,
+    /// `None` if the store is not growing, and 0 if the store is full.
     #[prost(uint64, optional, tag = "4")]
     pub full_in_seconds: ::core::option::Option<u64>,
 }
-/// The fields are as in `model::SpaceMeasurement`.
+/// The bytes that lead from the sizes of the objects to the space on the disks. `terms` has their
+/// signs.  `sum` starts from the counters of the buckets, and `on_disks` comes from the files alone.
+/// Their difference is never a term.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SpaceMeasurement {
+    /// When the measurement began, in microseconds since 1970.
     #[prost(uint64, tag = "1")]
     pub began: u64,
+    /// When the measurement ended, in microseconds since 1970.
     #[prost(uint64, tag = "2")]
     pub ended: u64,
+    /// The sum of all buckets.
     #[prost(message, optional, tag = "3")]
     pub sizes: ::core::option::Option<Sizes>,
+    /// Headers and tags of encrypted versions.
     #[prost(uint64, tag = "4")]
     pub encryption: u64,
+    /// Versions that keep their size, although their data was discarded.
     #[prost(uint64, tag = "5")]
     pub discarded: u64,
+    /// Small objects whose data is still in the metadata.
     #[prost(uint64, tag = "6")]
     pub inline: u64,
+    /// Deleted objects and indexes in packs.
     #[prost(uint64, tag = "7")]
     pub pack_unused: u64,
+    /// Parity, further copies and the padding of stripes.
     #[prost(uint64, tag = "8")]
     pub redundancy: u64,
+    /// Chunks that have no volume, and wait for repair.
     #[prost(uint64, tag = "9")]
     pub missing: u64,
+    /// Chunks on remote volumes.
     #[prost(uint64, tag = "10")]
     pub remote: u64,
+    /// Chunks on volumes that are down or out, or did not respond.
     #[prost(uint64, tag = "11")]
     pub unmeasured: u64,
+    /// Checksums and footers in chunk files.
     #[prost(uint64, tag = "12")]
     pub checksums: u64,
+    /// The blocks of the chunk files less their lengths. Negative where a file system compresses.
     #[prost(sint64, tag = "13")]
     pub rounding: i64,
+    /// Chunks that wait for deletion.
     #[prost(uint64, tag = "14")]
     pub deletions: u64,
+    /// Chunks that the metadata does not know: those of running writes, and garbage.
     #[prost(uint64, tag = "15")]
     pub unreferenced: u64,
+    /// Garbage in the trash of the volumes.
     #[prost(uint64, tag = "16")]
     pub trash: u64,
+    /// What hard links between chunk files save.
     #[prost(uint64, tag = "17")]
     pub shared: u64,
+    /// The volumes' indexes, directories and temporary files.
     #[prost(uint64, tag = "18")]
     pub volume_files: u64,
+    /// The blocks of all of Cairn's files on the measured volumes, as `du` counts them.
     #[prost(uint64, tag = "19")]
     pub on_disks: u64,
+    /// The volumes that are down or out, or did not respond.
     #[prost(uint32, repeated, tag = "20")]
     pub unmeasured_volumes: ::prost::alloc::vec::Vec<u32>,
 }
-/// The fields are as in `model::SpaceReport`.
+/// The space on a cluster's volumes.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SpaceReport {
+    /// The time of the report, in microseconds since 1970.
     #[prost(uint64, tag = "1")]
     pub time: u64,
+    /// The capacity of the volumes that are not out.
     #[prost(uint64, tag = "2")]
     pub capacity: u64,
+    /// The free bytes of those volumes.
     #[prost(uint64, tag = "3")]
     pub free: u64,
+    /// `None` with less than ten minutes of history.
     #[prost(message, optional, tag = "4")]
     pub forecast: ::core::option::Option<SpaceForecast>,
+    /// Whether a measurement is running.
     #[prost(bool, tag = "5")]
     pub measuring: bool,
+    /// The chunk files that the running measurement has seen.
     #[prost(uint64, tag = "6")]
     pub measured_files: u64,
+    /// Whether a measurement may wake sleeping disks.
     #[prost(bool, tag = "7")]
     pub disks_may_sleep: bool,
+    /// Why the last attempt to measure failed. A new request clears the failure.
     #[prost(string, optional, tag = "8")]
     pub failure: ::core::option::Option<::prost::alloc::string::String>,
+    /// The last measurement. A restart or a new leader loses it.
     #[prost(message, optional, tag = "9")]
     pub measurement: ::core::option::Option<SpaceMeasurement>,
 }
@@ -8644,15 +8764,19 @@ pub struct GetUpkeepRequest {
     #[prost(bool, tag = "4")]
     pub wake: bool,
 }
+/// A metadata node's report on its maintenance (background work).
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct UpkeepReport {
     /// The cluster's time, in microseconds since 1970.
     #[prost(uint64, tag = "1")]
     pub time: u64,
+    /// The workers' settings, as last replicated to the node.
     #[prost(message, repeated, tag = "2")]
     pub settings: ::prost::alloc::vec::Vec<WorkerSetting>,
+    /// The node's workers.
     #[prost(message, repeated, tag = "3")]
     pub workers: ::prost::alloc::vec::Vec<upkeep_report::Worker>,
+    /// The partitions that the node leads.
     #[prost(message, repeated, tag = "4")]
     pub partitions: ::prost::alloc::vec::Vec<upkeep_report::Partition>,
     /// Whether the census waits for disks to wake.
@@ -8661,39 +8785,49 @@ pub struct UpkeepReport {
 }
 /// Nested message and enum types in `UpkeepReport`.
 pub mod upkeep_report {
+    /// A worker of one node, over all its partitions.
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
     pub struct Worker {
+        /// The worker.
         #[prost(string, tag = "1")]
         pub worker: ::prost::alloc::string::String,
+        /// Whether it has work.
         #[prost(bool, tag = "2")]
         pub busy: bool,
+        /// Recent throughput, in units of work per second.
         #[prost(uint64, tag = "3")]
         pub per_second: u64,
-        /// The worker's last error, until it has recovered.
+        /// Its last error or panic, until it has recovered.
         #[prost(string, optional, tag = "4")]
         pub trouble: ::core::option::Option<::prost::alloc::string::String>,
-        /// Only for the worker `backup`: when the newest backup was stored, and whether a requested one
-        /// is pending.
+        /// Only for `Worker::Backup`: when the newest backup was stored, in microseconds since 1970.
         #[prost(uint64, optional, tag = "5")]
         pub last_backup: ::core::option::Option<u64>,
+        /// Only for the backup worker: whether a backup that an operator requested is still pending.
         #[prost(bool, tag = "6")]
         pub backup_ordered: bool,
     }
+    /// A leader's report on a partition.
     #[derive(Clone, PartialEq, ::prost::Message)]
     pub struct Partition {
+        /// The partition.
         #[prost(uint32, tag = "1")]
         pub partition: u32,
+        /// The leader's term.
         #[prost(uint64, tag = "2")]
         pub term: u64,
+        /// This leader's last census.
         #[prost(message, optional, tag = "3")]
         pub census: ::core::option::Option<super::Census>,
-        /// Whether no volume changed and no chunk was lost, repaired or moved since the census began.
+        /// Whether that census is up to date: no volume changed and no chunk was lost, repaired or moved
+        /// since it began.
         #[prost(bool, tag = "4")]
         pub current: bool,
-        /// Whether a requested census is unfinished.
+        /// Whether a requested census is unfinished or waits for a volume's next heartbeat.
         #[prost(bool, tag = "5")]
         pub counting: bool,
-        /// Volumes that the leader treats as unavailable.
+        /// Volumes that the leader treats as unavailable: they are down, out or paused, did not respond,
+        /// or may have lost chunks.
         #[prost(uint32, repeated, tag = "6")]
         pub off: ::prost::alloc::vec::Vec<u32>,
         /// The lowest loss tolerance of any metachunk in the repair queue.
@@ -8712,81 +8846,112 @@ pub mod upkeep_report {
         /// began.
         #[prost(bool, tag = "11")]
         pub weakened: bool,
+        /// The state of re-encoding.
         #[prost(message, optional, tag = "12")]
         pub reencode: ::core::option::Option<Reencode>,
     }
-    /// The fields are as in `model::ReencodeStatus`.
+    /// The state of re-encoding in a partition.
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
     pub struct Reencode {
+        /// Whether the leader's worker has work.
         #[prost(bool, tag = "1")]
         pub busy: bool,
+        /// The worker's recent bytes per second, divided by the number of partitions that its node
+        /// leads.
         #[prost(uint64, tag = "2")]
         pub per_second: u64,
+        /// The worker's last error or panic, until it has recovered.
         #[prost(string, optional, tag = "3")]
         pub trouble: ::core::option::Option<::prost::alloc::string::String>,
+        /// The number of queued transitions.
         #[prost(uint64, tag = "4")]
         pub queued: u64,
+        /// Why no step starts now.
         #[prost(string, optional, tag = "5")]
         pub waiting: ::core::option::Option<::prost::alloc::string::String>,
+        /// How many versions, parts and packs cannot be re-encoded.
         #[prost(uint64, tag = "6")]
         pub stuck: u64,
+        /// Their bytes.
         #[prost(uint64, tag = "7")]
         pub stuck_bytes: u64,
+        /// The reason for one of them.
         #[prost(string, optional, tag = "8")]
         pub stuck_reason: ::core::option::Option<::prost::alloc::string::String>,
     }
 }
-/// The result of a redundancy scan. The fields are as in `model::Census`.
+/// The result of one redundancy scan over all chunk maps of a partition.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Census {
+    /// Its start, in microseconds since 1970.
     #[prost(uint64, tag = "1")]
     pub began: u64,
+    /// The time spent scanning, in microseconds.
     #[prost(uint64, tag = "2")]
     pub took: u64,
     /// Volumes whose chunks were treated as unavailable.
     #[prost(uint32, repeated, tag = "3")]
     pub off: ::prost::alloc::vec::Vec<u32>,
+    /// The metachunks, by policy and method.
     #[prost(message, repeated, tag = "4")]
     pub policies: ::prost::alloc::vec::Vec<census::Policy>,
+    /// The referenced chunks on each volume.
     #[prost(message, repeated, tag = "5")]
     pub volumes: ::prost::alloc::vec::Vec<census::Load>,
+    /// The epoch of the cluster map at its start; 0 from an older release.
     #[prost(uint64, tag = "6")]
     pub epoch: u64,
+    /// The objects and their bytes, grouped by how they are stored.
     #[prost(message, repeated, tag = "7")]
     pub stored: ::prost::alloc::vec::Vec<census::Stored>,
-    /// Volumes with a lost chunk that waits for repair.
+    /// Volumes with a lost chunk that waits for repair; empty from an older release.
     #[prost(uint32, repeated, tag = "8")]
     pub damaged: ::prost::alloc::vec::Vec<u32>,
 }
 /// Nested message and enum types in `Census`.
 pub mod census {
+    /// The loss tolerance of the least redundant metachunks in a set.
     #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
     pub struct Margin {
-        /// The tolerance: the number of further volumes that can be lost.
+        /// The tolerance: the number of further volumes that can be lost. Negative if the metachunks are
+        /// unreadable.
         #[prost(sint32, tag = "1")]
         pub losses: i32,
+        /// The number of metachunks with this tolerance. If `losses` is negative, all unreadable ones.
         #[prost(uint64, tag = "2")]
         pub metachunks: u64,
     }
+    /// Census results for the metachunks of one policy and method.
     #[derive(Clone, PartialEq, ::prost::Message)]
     pub struct Policy {
+        /// The policy.
         #[prost(string, tag = "1")]
         pub policy: ::prost::alloc::string::String,
+        /// The method.
         #[prost(string, tag = "2")]
         pub method: ::prost::alloc::string::String,
+        /// The number of metachunks.
         #[prost(uint64, tag = "3")]
         pub metachunks: u64,
+        /// Unreadable metachunks.
         #[prost(uint64, tag = "4")]
         pub lost: u64,
+        /// Metachunks that would not survive the loss of a host or rack, exceed their goal's limit per
+        /// host, or have too many chunks on one disk, although a better placement exists.
         #[prost(uint64, tag = "5")]
         pub crowded: u64,
+        /// The margin of these metachunks at the time of the census.
         #[prost(message, optional, tag = "6")]
         pub now: ::core::option::Option<Margin>,
+        /// For each host, rack and site: the margin after losing it. Covers the metachunks that have a
+        /// chunk there or are unreadable.
         #[prost(btree_map = "string, message", tag = "7")]
         pub without: ::prost::alloc::collections::BTreeMap<
             ::prost::alloc::string::String,
             Margin,
         >,
+        /// The number of further disks that the weakest of them could lose then; `None` from an older
+        /// release.
         #[prost(sint32, optional, tag = "8")]
         pub disk_losses: ::core::option::Option<i32>,
     }
@@ -8799,28 +8964,38 @@ pub mod census {
         #[prost(uint64, tag = "3")]
         pub bytes: u64,
     }
+    /// The sums of all data that is stored alike.
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
     pub struct Stored {
+        /// The policy name that the data was written under.
         #[prost(string, tag = "1")]
         pub policy: ::prost::alloc::string::String,
+        /// The method; `None` for inline data.
         #[prost(string, optional, tag = "2")]
         pub method: ::core::option::Option<::prost::alloc::string::String>,
+        /// The class of the volumes.
         #[prost(string, optional, tag = "3")]
         pub class: ::core::option::Option<::prost::alloc::string::String>,
+        /// The role.
         #[prost(enumeration = "Kind", tag = "4")]
         pub kind: i32,
-        /// The tolerance after the loss of 0, 1 and 2 hosts.
+        /// The margins of each extent's weakest metachunk, without lost and unavailable chunks. Zeros
+        /// for inline data.
         #[prost(sint32, repeated, tag = "5")]
         pub margins: ::prost::alloc::vec::Vec<i32>,
+        /// The number of versions.
         #[prost(uint64, tag = "6")]
         pub objects: u64,
+        /// Bytes of objects.
         #[prost(uint64, tag = "7")]
         pub bytes: u64,
+        /// Bytes of fragments in all chunks.
         #[prost(uint64, tag = "8")]
         pub stored_bytes: u64,
-        /// The part that is under retention or a legal hold.
+        /// The versions that are under retention or a legal hold.
         #[prost(uint64, tag = "9")]
         pub locked_objects: u64,
+        /// Their bytes.
         #[prost(uint64, tag = "10")]
         pub locked_bytes: u64,
     }
@@ -8991,11 +9166,13 @@ pub struct ReportWorkersResponse {
 }
 /// Nested message and enum types in `ReportWorkersResponse`.
 pub mod report_workers_response {
+    /// What an operator allows a worker now.
     #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
     pub struct Limits {
+        /// Whether the worker is paused.
         #[prost(bool, tag = "1")]
         pub paused: bool,
-        /// In units per second; 0 means no limit.
+        /// The rate limit in units per second; 0 means no limit.
         #[prost(uint64, tag = "2")]
         pub rate: u64,
     }
@@ -9768,35 +9945,43 @@ pub struct JoinRequest {
     #[prost(uint32, tag = "6")]
     pub set: u32,
 }
+/// The membership, as the leader of the directory partition sees it.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct MembersReport {
+    /// Every node.
     #[prost(message, repeated, tag = "1")]
     pub nodes: ::prost::alloc::vec::Vec<members_report::Member>,
+    /// The number of Raft groups: the directory partition and the data partitions.
     #[prost(uint32, tag = "2")]
     pub groups: u32,
-    /// The number of groups whose voters match the target.
+    /// The number of groups whose voters already match the target voter set.
     #[prost(uint32, tag = "3")]
     pub changed: u32,
 }
 /// Nested message and enum types in `MembersReport`.
 pub mod members_report {
+    /// One node of a `MembersReport`.
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
     pub struct Member {
+        /// The node's ID.
         #[prost(uint64, tag = "1")]
         pub id: u64,
+        /// Its address.
         #[prost(string, tag = "2")]
         pub address: ::prost::alloc::string::String,
+        /// Whether it is being removed.
         #[prost(bool, tag = "3")]
         pub leaving: bool,
-        /// Whether the node is in the target voter set.
+        /// Whether it is in the target voter set.
         #[prost(bool, tag = "4")]
         pub votes: bool,
-        /// The numbers of Raft groups in which the node has caught up, and that it leads.
+        /// The number of groups in which the node has caught up.
         #[prost(uint32, tag = "5")]
         pub copied: u32,
+        /// The number of groups that the node leads.
         #[prost(uint32, tag = "6")]
         pub leads: u32,
-        /// The error that prevents the node from serving.
+        /// The error that prevents the node from serving, if any.
         #[prost(string, optional, tag = "7")]
         pub trouble: ::core::option::Option<::prost::alloc::string::String>,
     }
@@ -9830,44 +10015,56 @@ pub struct SetsReport {
 }
 /// Nested message and enum types in `SetsReport`.
 pub mod sets_report {
+    /// One set of a `SetsReport`.
     #[derive(Clone, PartialEq, ::prost::Message)]
     pub struct Set {
+        /// The set's number.
         #[prost(uint32, tag = "1")]
         pub set: u32,
+        /// Whether all partitions are to move to other sets.
         #[prost(bool, tag = "2")]
         pub draining: bool,
-        /// As in MembersReport, for the Raft groups of this set.
+        /// Voters and learners.
         #[prost(message, repeated, tag = "3")]
         pub nodes: ::prost::alloc::vec::Vec<super::members_report::Member>,
+        /// The number of Raft groups that the set's nodes must have.
         #[prost(uint32, tag = "4")]
         pub groups: u32,
+        /// The number of those groups whose voters already match the target voter set.
         #[prost(uint32, tag = "5")]
         pub changed: u32,
-        /// The data partitions whose home is this set, and the size of their state on one node.
+        /// The data partitions whose home is this set.
         #[prost(uint32, repeated, tag = "6")]
         pub partitions: ::prost::alloc::vec::Vec<u32>,
+        /// The size of their state on one node.
         #[prost(uint64, tag = "7")]
         pub bytes: u64,
-        /// The usable bytes on the fullest node.
+        /// The usable bytes on the fullest node, if known.
         #[prost(uint64, optional, tag = "8")]
         pub free: ::core::option::Option<u64>,
         /// The share of its time that the busiest node spends applying commands.
         #[prost(uint32, tag = "9")]
         pub apply_permille: u32,
     }
+    /// A running or planned move of a `SetsReport`.
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
     pub struct Move {
+        /// The partition that moves.
         #[prost(uint32, tag = "1")]
         pub partition: u32,
+        /// The source.
         #[prost(uint32, tag = "2")]
         pub from: u32,
+        /// The target.
         #[prost(uint32, tag = "3")]
         pub to: u32,
+        /// `None` if the move is only planned.
         #[prost(enumeration = "Stage", tag = "4")]
         pub stage: i32,
-        /// The size of the partition's state, and how much of it the target has received.
+        /// The size of the partition's state.
         #[prost(uint64, tag = "5")]
         pub bytes: u64,
+        /// The bytes that the target has received.
         #[prost(uint64, tag = "6")]
         pub copied: u64,
         /// Why the move cannot continue.
@@ -10289,8 +10486,10 @@ pub struct GetRecoveryResponse {
     #[prost(uint32, repeated, tag = "7")]
     pub salvaged_volumes: ::prost::alloc::vec::Vec<u32>,
 }
+/// A server that has, or may have, volumes which the restored cluster map lacks.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct UnregisteredServer {
+    /// Its address.
     #[prost(string, tag = "1")]
     pub address: ::prost::alloc::string::String,
     /// The number of those volumes; 0 for a server that does not respond.
@@ -11152,15 +11351,19 @@ pub mod check_access_request {
         pub values: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     }
 }
+/// Whether a request would be allowed, and why.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CheckAccessResponse {
+    /// Whether the request is allowed.
     #[prost(bool, tag = "1")]
     pub allowed: bool,
+    /// The rule or statement that decides.
     #[prost(string, tag = "2")]
     pub reason: ::prost::alloc::string::String,
     /// What the caller may not see, and may change the decision.
     #[prost(string, optional, tag = "3")]
     pub incomplete: ::core::option::Option<::prost::alloc::string::String>,
+    /// Remarks on the question, such as that its bucket does not exist.
     #[prost(string, repeated, tag = "4")]
     pub notes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
@@ -12580,78 +12783,113 @@ pub struct ReplicationComparison {
     #[prost(string, repeated, tag = "10")]
     pub names: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
+/// The state of a container's replication.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ReplicationStatus {
+    /// The account.
     #[prost(string, tag = "1")]
     pub account: ::prost::alloc::string::String,
+    /// The container.
     #[prost(string, tag = "2")]
     pub container: ::prost::alloc::string::String,
+    /// The rule.
     #[prost(message, optional, tag = "3")]
     pub rule: ::core::option::Option<ReplicationRule>,
+    /// Increases with each change of the rule.
     #[prost(uint64, tag = "4")]
     pub revision: u64,
+    /// When the rule was last changed.
     #[prost(uint64, tag = "5")]
     pub started: u64,
+    /// When this status was read, by the node's clock, but not before log time. Log time stays ahead
+    /// after a clock was set back. All times of the status are then ahead too, except `complete_up_to`
+    /// and the dates.
     #[prost(uint64, tag = "6")]
     pub time: u64,
+    /// The container's identity as a source.
     #[prost(message, optional, tag = "7")]
     pub identity: ::core::option::Option<ReplicationPeer>,
-    /// As in `CreateContainerRequest`.
+    /// The container's versioning, as in `CreateContainerRequest`. A change ends the lease.
     #[prost(int64, tag = "8")]
     pub versioning: i64,
+    /// The container's object lock. A change ends the lease.
     #[prost(message, optional, tag = "9")]
     pub lock: ::core::option::Option<ContainerLock>,
+    /// Whether the job was resumed with `discard`, and no comparison has ended since.
     #[prost(bool, tag = "10")]
     pub discard: bool,
-    /// From 0 on: mirror, copy.
+    /// The mode, once a gateway has reached the target. From 0 on: mirror, copy.
     #[prost(uint32, optional, tag = "11")]
     pub mode: ::core::option::Option<u32>,
+    /// The target's identity, once a gateway has reached it.
     #[prost(message, optional, tag = "12")]
     pub peer: ::core::option::Option<ReplicationPeer>,
+    /// When a gateway last connected to the target. This is the last [checkpoint](Checkpoints). `None`
+    /// while a changed rule or setting awaits a new connection.
     #[prost(uint64, optional, tag = "13")]
     pub connected: ::core::option::Option<u64>,
+    /// Why the last turn of the job failed.
     #[prost(message, optional, tag = "14")]
     pub error: ::core::option::Option<ReplicationFailure>,
-    /// The index in `model::PauseReason::ALL`.
+    /// Why the job waits for an operator: an index in `PauseReason::ALL`.
     #[prost(uint32, optional, tag = "15")]
     pub paused: ::core::option::Option<u32>,
-    /// 16 bytes
+    /// The gateway that holds the lease, until the job is due again.
     #[prost(bytes = "vec", optional, tag = "16")]
     pub holder: ::core::option::Option<::prost::alloc::vec::Vec<u8>>,
+    /// From when the job can be leased. `None` while it is paused.
     #[prost(uint64, optional, tag = "17")]
     pub due: ::core::option::Option<u64>,
+    /// Queued names that have not failed.
     #[prost(uint64, tag = "18")]
     pub queued: u64,
+    /// Queued names that have failed.
     #[prost(uint64, tag = "19")]
     pub failed: u64,
+    /// Since when the target lacks something: the oldest `Change::since`, or the start of an initial
+    /// comparison.
     #[prost(uint64, optional, tag = "20")]
     pub behind_since: ::core::option::Option<u64>,
+    /// The target has every change up to and including this time, which does not advance while the job
+    /// has an error. `None` while the job is paused, and until the initial comparison has ended and
+    /// all differences are repaired. Also `None` while that time is one of a clock that was set back
+    /// since.
     #[prost(uint64, optional, tag = "21")]
     pub complete_up_to: ::core::option::Option<u64>,
+    /// The running comparison.
     #[prost(message, optional, tag = "22")]
     pub comparison: ::core::option::Option<ReplicationComparison>,
+    /// The last comparison that ended. An initial comparison removes it.
     #[prost(message, optional, tag = "23")]
     pub compared: ::core::option::Option<ReplicationComparison>,
+    /// When the job last connected, settled names or compared a range.
     #[prost(uint64, tag = "24")]
     pub confirmed: u64,
+    /// The date at `time`.
     #[prost(uint64, optional, tag = "25")]
     pub date: ::core::option::Option<u64>,
+    /// The date at `connected`, unless the clock has gone back behind it since.
     #[prost(uint64, optional, tag = "26")]
     pub connected_date: ::core::option::Option<u64>,
+    /// The date at which `compared` ended, unless the clock has gone back behind it since.
     #[prost(uint64, optional, tag = "27")]
     pub compared_date: ::core::option::Option<u64>,
+    /// What the last comparison that went beyond metadata has checked.
     #[prost(message, optional, tag = "28")]
     pub data_check: ::core::option::Option<DataCheck>,
-    /// Whether an operator has paused the worker `replication`.
+    /// Whether an operator has paused the worker `replication`, and with it all jobs.
     #[prost(bool, tag = "29")]
     pub worker_paused: bool,
+    /// Whether the container takes no writes, because its target has replaced it.
     #[prost(bool, tag = "30")]
     pub fenced: bool,
+    /// The settings that the replica could not take over.
     #[prost(string, repeated, tag = "31")]
     pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// The fields of `model::Superseded`.
+    /// The fields of `Superseded`: the data that queued names have lost.
     #[prost(uint64, tag = "32")]
     pub superseded_count: u64,
+    /// The last of that data.
     #[prost(message, repeated, tag = "33")]
     pub superseded_latest: ::prost::alloc::vec::Vec<Fingerprint>,
 }

@@ -1,6 +1,6 @@
 // This file is @generated.
 /// Every method of every service.
-static TABLE: &[(&str, &[Rpc])] = &[
+pub(super) static TABLE: &[(&str, &[Rpc])] = &[
     (
         "Metadata",
         &[
@@ -9,6 +9,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Accounts,
                 action: Action::CairnCreateAccount,
                 effect: Effect::Settings,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::CreateAccountRequest>,
             },
             Rpc {
@@ -16,6 +18,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Read,
                 action: Action::ListAllMyBuckets,
                 effect: Effect::Read,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: true,
                 decode: decode::<crate::v1::AccountRequest>,
             },
             Rpc {
@@ -23,6 +27,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Manage,
                 action: Action::CairnUpdateAccount,
                 effect: Effect::Settings,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::UpdateAccountRequest>,
             },
             Rpc {
@@ -30,6 +36,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Accounts,
                 action: Action::CairnDeleteAccount,
                 effect: Effect::Delete,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::DeleteAccountRequest>,
             },
             Rpc {
@@ -37,6 +45,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Accounts,
                 action: Action::CairnListAccounts,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: true,
                 decode: decode::<crate::v1::ListAccountsRequest>,
             },
             Rpc {
@@ -44,6 +54,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Read,
                 action: Action::ListAllMyBuckets,
                 effect: Effect::Read,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: true,
                 decode: decode::<crate::v1::ListContainersRequest>,
             },
             Rpc {
@@ -51,6 +63,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Accounts,
                 action: Action::CairnFindContainers,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: true,
                 decode: decode::<crate::v1::FindContainersRequest>,
             },
             Rpc {
@@ -58,6 +72,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Accounts,
                 action: Action::CairnRefreshAccount,
                 effect: Effect::Write,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::AccountStepRequest>,
             },
             Rpc {
@@ -65,6 +81,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Accounts,
                 action: Action::CairnFlushAccount,
                 effect: Effect::Delete,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::AccountStepRequest>,
             },
             Rpc {
@@ -72,6 +90,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::CreateBucket,
                 effect: Effect::Settings,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::CreateContainerRequest>,
             },
             Rpc {
@@ -79,6 +99,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Read,
                 action: Action::GetBucketLocation,
                 effect: Effect::Read,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ContainerRequest>,
             },
             Rpc {
@@ -86,6 +108,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::PutBucketTagging,
                 effect: Effect::Settings,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::UpdateContainerRequest>,
             },
             Rpc {
@@ -93,6 +117,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::DeleteBucket,
                 effect: Effect::Delete,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::DeleteContainerRequest>,
             },
             Rpc {
@@ -100,6 +126,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::DeleteBucket,
                 effect: Effect::Delete,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::DeleteEmptyContainerRequest>,
             },
             Rpc {
@@ -107,6 +135,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Manage,
                 action: Action::PutBucketObjectLockConfiguration,
                 effect: Effect::Settings,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::LockContainerRequest>,
             },
             Rpc {
@@ -114,6 +144,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Read,
                 action: Action::ListBucket,
                 effect: Effect::Read,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ListObjectsRequest>,
             },
             Rpc {
@@ -121,6 +153,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::DeleteObjectVersion,
                 effect: Effect::Delete,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::PurgeContainerRequest>,
             },
             Rpc {
@@ -128,6 +162,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::DeleteObjectVersion,
                 effect: Effect::Delete,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::FlushContainerRequest>,
             },
             Rpc {
@@ -135,6 +171,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::CairnRefreshContainer,
                 effect: Effect::Write,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::RefreshContainerRequest>,
             },
             Rpc {
@@ -142,6 +180,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::CairnSetFrozen,
                 effect: Effect::Write,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::SetFrozenRequest>,
             },
             Rpc {
@@ -149,6 +189,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::PutObject,
                 effect: Effect::Step,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::PrepareRequest>,
             },
             Rpc {
@@ -156,6 +198,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::PutObject,
                 effect: Effect::Step,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::StagePageRequest>,
             },
             Rpc {
@@ -163,6 +207,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::PutObject,
                 effect: Effect::Write,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::CommitRequest>,
             },
             Rpc {
@@ -170,6 +216,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::PutObject,
                 effect: Effect::Write,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::StoreObjectRequest>,
             },
             Rpc {
@@ -177,6 +225,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::PutObject,
                 effect: Effect::Write,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::StoreSmallRequest>,
             },
             Rpc {
@@ -184,6 +234,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::FindCommitRequest>,
             },
             Rpc {
@@ -191,6 +243,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::PutObject,
                 effect: Effect::Step,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::AbortRequest>,
             },
             Rpc {
@@ -198,6 +252,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Read,
                 action: Action::GetObject,
                 effect: Effect::Read,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::LocateRequest>,
             },
             Rpc {
@@ -205,6 +261,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Read,
                 action: Action::GetObject,
                 effect: Effect::Read,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::LocateRequest>,
             },
             Rpc {
@@ -212,6 +270,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Read,
                 action: Action::GetObject,
                 effect: Effect::Read,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::LocateRequest>,
             },
             Rpc {
@@ -219,6 +279,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Read,
                 action: Action::GetObject,
                 effect: Effect::Read,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::LocateRequest>,
             },
             Rpc {
@@ -226,6 +288,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Read,
                 action: Action::ListBucket,
                 effect: Effect::Read,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ResolveContentRequest>,
             },
             Rpc {
@@ -233,6 +297,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::DeleteObjectVersion,
                 effect: Effect::Delete,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::TruncateObjectRequest>,
             },
             Rpc {
@@ -240,6 +306,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::DeleteObjectVersion,
                 effect: Effect::Delete,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::DrainObjectRequest>,
             },
             Rpc {
@@ -247,6 +315,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::DeleteObject,
                 effect: Effect::Delete,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::DeleteObjectRequest>,
             },
             Rpc {
@@ -254,6 +324,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::DeleteObject,
                 effect: Effect::Delete,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::DeleteObjectsRequest>,
             },
             Rpc {
@@ -261,6 +333,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::PutObject,
                 effect: Effect::Write,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::UpdateObjectRequest>,
             },
             Rpc {
@@ -268,6 +342,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::DeleteObject,
                 effect: Effect::Delete,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::RemoveObjectRequest>,
             },
             Rpc {
@@ -275,6 +351,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::DeleteObject,
                 effect: Effect::Delete,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::RemoveObjectsRequest>,
             },
             Rpc {
@@ -282,6 +360,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::PutObject,
                 effect: Effect::Write,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::MakeCurrentRequest>,
             },
             Rpc {
@@ -289,6 +369,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::PutObject,
                 effect: Effect::Write,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::DescribeObjectRequest>,
             },
             Rpc {
@@ -296,6 +378,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::PutObjectRetention,
                 effect: Effect::Write,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::LockObjectRequest>,
             },
             Rpc {
@@ -303,6 +387,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::CairnChangePolicies,
                 effect: Effect::Write,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ChangePoliciesRequest>,
             },
             Rpc {
@@ -310,6 +396,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Read,
                 action: Action::CairnShowPolicyChange,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ShowPolicyChangeRequest>,
             },
             Rpc {
@@ -317,6 +405,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::CreateBucket,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::CreateSnapshotRequest>,
             },
             Rpc {
@@ -324,6 +414,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::CreateBucket,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ListSnapshotRequest>,
             },
             Rpc {
@@ -331,6 +423,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::PutObject,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ImportVersionRequest>,
             },
             Rpc {
@@ -338,6 +432,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::PutObject,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ImportSmallRequest>,
             },
             Rpc {
@@ -345,6 +441,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::CreateBucket,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::DropImportedRequest>,
             },
             Rpc {
@@ -352,6 +450,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::CreateBucket,
                 effect: Effect::Write,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::PublishSnapshotRequest>,
             },
             Rpc {
@@ -359,6 +459,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::CreateBucket,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::DiscardSnapshotRequest>,
             },
             Rpc {
@@ -366,6 +468,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Read,
                 action: Action::GetObject,
                 effect: Effect::Step,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::KeepContentRequest>,
             },
             Rpc {
@@ -373,6 +477,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Read,
                 action: Action::GetObject,
                 effect: Effect::Step,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ReportDamageRequest>,
             },
             Rpc {
@@ -380,6 +486,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Read,
                 action: Action::GetObject,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::CheckChunksRequest>,
             },
         ],
@@ -392,6 +500,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ListVolumesRequest>,
             },
             Rpc {
@@ -399,6 +509,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::DeleteChunksRequest>,
             },
             Rpc {
@@ -406,6 +518,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::VerifyChunkRequest>,
             },
             Rpc {
@@ -413,6 +527,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::RebuildChunkRequest>,
             },
             Rpc {
@@ -420,6 +536,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ListChunksRequest>,
             },
             Rpc {
@@ -427,6 +545,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::CheckFilesRequest>,
             },
             Rpc {
@@ -434,6 +554,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::VerifyChunkRequest>,
             },
             Rpc {
@@ -441,6 +563,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::CheckFootersRequest>,
             },
             Rpc {
@@ -448,6 +572,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::MeasureFilesRequest>,
             },
             Rpc {
@@ -455,6 +581,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::TrashRequest>,
             },
             Rpc {
@@ -462,6 +590,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::TrashRequest>,
             },
             Rpc {
@@ -469,6 +599,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::TrashRequest>,
             },
             Rpc {
@@ -476,6 +608,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ListChunksRequest>,
             },
             Rpc {
@@ -483,6 +617,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::Era>,
             },
         ],
@@ -495,6 +631,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Known,
                 action: Action::CairnGetMap,
                 effect: Effect::Status,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: true,
                 decode: decode::<crate::v1::GetMapRequest>,
             },
             Rpc {
@@ -502,6 +640,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::RegisterVolumeRequest>,
             },
             Rpc {
@@ -509,6 +649,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::RegisterVolumeRequest>,
             },
             Rpc {
@@ -516,6 +658,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::HeartbeatRequest>,
             },
             Rpc {
@@ -523,6 +667,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ReleaseChunkRequest>,
             },
             Rpc {
@@ -530,6 +676,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnSetVolume,
                 effect: Effect::Settings,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::SetVolumeRequest>,
             },
             Rpc {
@@ -537,6 +685,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnSetPolicy,
                 effect: Effect::Settings,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::SetPolicyRequest>,
             },
             Rpc {
@@ -544,6 +694,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnSetPolicyClass,
                 effect: Effect::Settings,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::SetPolicyClassRequest>,
             },
             Rpc {
@@ -551,6 +703,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnGetStatus,
                 effect: Effect::Status,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: true,
                 decode: decode::<crate::v1::GetStatusRequest>,
             },
             Rpc {
@@ -558,6 +712,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnListLostObjects,
                 effect: Effect::Status,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: true,
                 decode: decode::<crate::v1::ListLostObjectsRequest>,
             },
             Rpc {
@@ -565,6 +721,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnRaiseLevel,
                 effect: Effect::Settings,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::RaiseLevelRequest>,
             },
         ],
@@ -577,6 +735,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::IdentifyRequest>,
             },
             Rpc {
@@ -584,6 +744,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::AdmitRequest>,
             },
             Rpc {
@@ -591,6 +753,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::RaftMessage>,
             },
             Rpc {
@@ -598,6 +762,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::RaftMessage>,
             },
             Rpc {
@@ -605,6 +771,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::RaftMessage>,
             },
             Rpc {
@@ -612,6 +780,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::RaftMessage>,
             },
             Rpc {
@@ -619,6 +789,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::SnapshotPart>,
             },
             Rpc {
@@ -626,6 +798,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::UpdateAccountStatesRequest>,
             },
             Rpc {
@@ -633,6 +807,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ReadIndexRequest>,
             },
             Rpc {
@@ -640,6 +816,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::Empty>,
             },
             Rpc {
@@ -647,6 +825,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ReadPartitionsRequest>,
             },
             Rpc {
@@ -654,6 +834,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ScanAheadRequest>,
             },
             Rpc {
@@ -661,6 +843,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ReportLossesRequest>,
             },
             Rpc {
@@ -668,6 +852,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::MarkQuotasRequest>,
             },
             Rpc {
@@ -675,6 +861,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ReadIndexRequest>,
             },
         ],
@@ -687,6 +875,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::PutObject,
                 effect: Effect::Write,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::CreateUploadRequest>,
             },
             Rpc {
@@ -694,6 +884,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::PutObject,
                 effect: Effect::Write,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::StorePartRequest>,
             },
             Rpc {
@@ -701,6 +893,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::PutObject,
                 effect: Effect::Write,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::CompleteUploadRequest>,
             },
             Rpc {
@@ -708,6 +902,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::AbortMultipartUpload,
                 effect: Effect::Write,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::AbortUploadRequest>,
             },
             Rpc {
@@ -715,6 +911,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Read,
                 action: Action::ListMultipartUploadParts,
                 effect: Effect::Read,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ListPartsRequest>,
             },
             Rpc {
@@ -722,6 +920,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Read,
                 action: Action::ListBucketMultipartUploads,
                 effect: Effect::Read,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ListUploadsRequest>,
             },
             Rpc {
@@ -729,6 +929,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Read,
                 action: Action::GetObject,
                 effect: Effect::Read,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::LocatePartsRequest>,
             },
         ],
@@ -741,6 +943,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Anyone,
                 action: Action::CairnLogin,
                 effect: Effect::Login,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::LoginRequest>,
             },
             Rpc {
@@ -748,6 +952,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Anyone,
                 action: Action::CairnLogin,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::KeyProofRequest>,
             },
             Rpc {
@@ -755,6 +961,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Anyone,
                 action: Action::CairnLogin,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::Empty>,
             },
             Rpc {
@@ -762,6 +970,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Anyone,
                 action: Action::CairnLogin,
                 effect: Effect::Login,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::AccessKeyLoginRequest>,
             },
             Rpc {
@@ -769,6 +979,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnPutUser,
                 effect: Effect::Rights,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::PutUserRequest>,
             },
             Rpc {
@@ -776,6 +988,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnShowUser,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::UserRequest>,
             },
             Rpc {
@@ -783,6 +997,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnListUsers,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ListUsersRequest>,
             },
             Rpc {
@@ -790,6 +1006,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnDeleteUser,
                 effect: Effect::Rights,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::DeleteUserRequest>,
             },
             Rpc {
@@ -797,6 +1015,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnSetSuspended,
                 effect: Effect::Rights,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::SetSuspendedRequest>,
             },
             Rpc {
@@ -804,6 +1024,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Accounts,
                 action: Action::CairnListSuspendedAccounts,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: true,
                 decode: decode::<crate::v1::ListSuspendedAccountsRequest>,
             },
             Rpc {
@@ -811,6 +1033,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::IsAccountSuspendedRequest>,
             },
         ],
@@ -823,6 +1047,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Known,
                 action: Action::IamCreateAccessKey,
                 effect: Effect::Rights,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::CreateAccessKeyRequest>,
             },
             Rpc {
@@ -830,6 +1056,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Known,
                 action: Action::IamUpdateAccessKey,
                 effect: Effect::Rights,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::UpdateAccessKeyRequest>,
             },
             Rpc {
@@ -837,6 +1065,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Known,
                 action: Action::IamDeleteAccessKey,
                 effect: Effect::Rights,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::DeleteAccessKeyRequest>,
             },
             Rpc {
@@ -844,6 +1074,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Known,
                 action: Action::IamListAccessKeys,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: true,
                 decode: decode::<crate::v1::ListAccessKeysRequest>,
             },
             Rpc {
@@ -851,6 +1083,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnCheckSecretKey,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::CheckSecretKeyRequest>,
             },
             Rpc {
@@ -858,6 +1092,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnCheckSecretKey,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::CheckPasswordRequest>,
             },
             Rpc {
@@ -865,6 +1101,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnSetSecretKey,
                 effect: Effect::Rights,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::SetSecretKeyRequest>,
             },
             Rpc {
@@ -872,6 +1110,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::FindAccessKeyRequest>,
             },
             Rpc {
@@ -879,6 +1119,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ReportKeyUsesRequest>,
             },
             Rpc {
@@ -886,6 +1128,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnGetMasterKey,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::Empty>,
             },
             Rpc {
@@ -893,6 +1137,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnPutMasterKey,
                 effect: Effect::Rights,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::PutMasterKeyRequest>,
             },
         ],
@@ -905,6 +1151,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnClaimBucket,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ClaimBucketRequest>,
             },
             Rpc {
@@ -912,6 +1160,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Accounts,
                 action: Action::CairnShowClaim,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ShowClaimRequest>,
             },
             Rpc {
@@ -919,6 +1169,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnReleaseBucket,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ReleaseBucketRequest>,
             },
             Rpc {
@@ -926,6 +1178,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::PutBucketPolicy,
                 effect: Effect::Settings,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::PutDocumentRequest>,
             },
             Rpc {
@@ -933,6 +1187,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnGetDocument,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::GetDocumentRequest>,
             },
             Rpc {
@@ -940,6 +1196,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Read,
                 action: Action::CairnShowJobs,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ShowJobsRequest>,
             },
             Rpc {
@@ -947,6 +1205,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnRecordJob,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::RecordJobRequest>,
             },
             Rpc {
@@ -954,6 +1214,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnListEvents,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ListEventsRequest>,
             },
             Rpc {
@@ -961,6 +1223,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnEventsDone,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::EventsDoneRequest>,
             },
             Rpc {
@@ -968,6 +1232,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnDueJobs,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::DueJobsRequest>,
             },
             Rpc {
@@ -975,6 +1241,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnListJobs,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: true,
                 decode: decode::<crate::v1::ListJobsRequest>,
             },
         ],
@@ -987,6 +1255,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::AlertState>,
             },
             Rpc {
@@ -994,6 +1264,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnTestAlerts,
                 effect: Effect::Status,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::Empty>,
             },
         ],
@@ -1006,6 +1278,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnGetUpkeep,
                 effect: Effect::Status,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: true,
                 decode: decode::<crate::v1::GetUpkeepRequest>,
             },
             Rpc {
@@ -1013,6 +1287,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::VaultStatus>,
             },
             Rpc {
@@ -1020,6 +1296,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::GatewayStatus>,
             },
             Rpc {
@@ -1027,6 +1305,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ReportRemotesRequest>,
             },
             Rpc {
@@ -1034,6 +1314,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::LinkReport>,
             },
             Rpc {
@@ -1041,6 +1323,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ReportWorkersRequest>,
             },
             Rpc {
@@ -1048,6 +1332,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ReportActivityRequest>,
             },
             Rpc {
@@ -1055,6 +1341,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Manage,
                 action: Action::CairnGetActivity,
                 effect: Effect::Status,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: true,
                 decode: decode::<crate::v1::GetActivityRequest>,
             },
             Rpc {
@@ -1062,6 +1350,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Manage,
                 action: Action::CairnGetTrace,
                 effect: Effect::Status,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: true,
                 decode: decode::<crate::v1::GetTraceRequest>,
             },
             Rpc {
@@ -1069,6 +1359,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnSetWorker,
                 effect: Effect::Settings,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::SetWorkerRequest>,
             },
             Rpc {
@@ -1076,6 +1368,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnSetGoal,
                 effect: Effect::Settings,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::SetGoalRequest>,
             },
             Rpc {
@@ -1083,6 +1377,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnSetMinParity,
                 effect: Effect::Settings,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::SetMinParityRequest>,
             },
             Rpc {
@@ -1090,6 +1386,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnForgetGateway,
                 effect: Effect::Settings,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ForgetGatewayRequest>,
             },
             Rpc {
@@ -1097,6 +1395,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnConfirmClock,
                 effect: Effect::Settings,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ConfirmClockRequest>,
             },
             Rpc {
@@ -1104,6 +1404,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnMarkVolume,
                 effect: Effect::Settings,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::MarkVolumeRequest>,
             },
             Rpc {
@@ -1111,6 +1413,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnListGarbage,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ListGarbageRequest>,
             },
             Rpc {
@@ -1118,6 +1422,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnGetUsage,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: true,
                 decode: decode::<crate::v1::GetUsageRequest>,
             },
             Rpc {
@@ -1125,6 +1431,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Manage,
                 action: Action::ListAllMyBuckets,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: true,
                 decode: decode::<crate::v1::GetAccountUsageRequest>,
             },
             Rpc {
@@ -1132,6 +1440,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnGetSpace,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: true,
                 decode: decode::<crate::v1::Empty>,
             },
             Rpc {
@@ -1139,6 +1449,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnMeasureSpace,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::Empty>,
             },
         ],
@@ -1151,6 +1463,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::JoinRequest>,
             },
             Rpc {
@@ -1158,6 +1472,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::JoinRequest>,
             },
             Rpc {
@@ -1165,6 +1481,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnGetMembers,
                 effect: Effect::Status,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: true,
                 decode: decode::<crate::v1::Empty>,
             },
             Rpc {
@@ -1172,6 +1490,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnChangeMembers,
                 effect: Effect::Settings,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ChangeMembersRequest>,
             },
             Rpc {
@@ -1179,6 +1499,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnGetMembers,
                 effect: Effect::Status,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: true,
                 decode: decode::<crate::v1::Empty>,
             },
             Rpc {
@@ -1186,6 +1508,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnChangeMembers,
                 effect: Effect::Settings,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ChangeSetsRequest>,
             },
             Rpc {
@@ -1193,6 +1517,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnCreateToken,
                 effect: Effect::Rights,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::CreateTokenRequest>,
             },
             Rpc {
@@ -1200,6 +1526,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Anyone,
                 action: Action::CairnRedeemToken,
                 effect: Effect::Login,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::RedeemTokenRequest>,
             },
         ],
@@ -1212,6 +1540,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnBackup,
                 effect: Effect::Settings,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::Empty>,
             },
             Rpc {
@@ -1219,6 +1549,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnGetRecovery,
                 effect: Effect::Status,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: true,
                 decode: decode::<crate::v1::GetRecoveryRequest>,
             },
             Rpc {
@@ -1226,6 +1558,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnFinishRecovery,
                 effect: Effect::Settings,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::FinishRecoveryRequest>,
             },
             Rpc {
@@ -1233,6 +1567,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnClaimRecovered,
                 effect: Effect::Rights,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ClaimRecoveredRequest>,
             },
             Rpc {
@@ -1240,6 +1576,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnClaimRecovered,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::RecordSalvageRequest>,
             },
             Rpc {
@@ -1247,6 +1585,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnDropLost,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::DropLostRequest>,
             },
             Rpc {
@@ -1254,6 +1594,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnDropLost,
                 effect: Effect::Settings,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::DropLostRequest>,
             },
             Rpc {
@@ -1261,6 +1603,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ListUnclaimedRequest>,
             },
             Rpc {
@@ -1268,6 +1612,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::FindDeletionRequest>,
             },
         ],
@@ -1280,6 +1626,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Known,
                 action: Action::CairnCheckAccess,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::CheckAccessRequest>,
             },
             Rpc {
@@ -1287,6 +1635,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Known,
                 action: Action::CairnGetIdentity,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::IdentityName>,
             },
             Rpc {
@@ -1294,6 +1644,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Known,
                 action: Action::CairnListIdentities,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::IdentityName>,
             },
             Rpc {
@@ -1301,6 +1653,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnListIdentityNames,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::IdentityName>,
             },
             Rpc {
@@ -1308,6 +1662,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Known,
                 action: Action::CairnListHolders,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::IdentityName>,
             },
             Rpc {
@@ -1315,6 +1671,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ListNamePageRequest>,
             },
             Rpc {
@@ -1322,6 +1680,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnPutIdentity,
                 effect: Effect::Rights,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::PutIdentityRequest>,
             },
             Rpc {
@@ -1329,6 +1689,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnDeleteIdentity,
                 effect: Effect::Rights,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::DeleteIdentityRequest>,
             },
             Rpc {
@@ -1336,6 +1698,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnResolvePrincipal,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::IdentityName>,
             },
             Rpc {
@@ -1343,6 +1707,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnListNumberedAccounts,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ListNumberedAccountsRequest>,
             },
             Rpc {
@@ -1350,6 +1716,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnSetPoliciesBind,
                 effect: Effect::Rights,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::SetPoliciesBindRequest>,
             },
             Rpc {
@@ -1357,6 +1725,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnGetKmsKey,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::GetKmsKeyRequest>,
             },
             Rpc {
@@ -1364,6 +1734,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnListKmsKeys,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ListKmsKeysRequest>,
             },
             Rpc {
@@ -1371,6 +1743,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnPutKmsKey,
                 effect: Effect::Rights,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::PutKmsKeyRequest>,
             },
             Rpc {
@@ -1378,6 +1752,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnDeleteKmsKey,
                 effect: Effect::Rights,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::DeleteKmsKeyRequest>,
             },
             Rpc {
@@ -1385,6 +1761,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Read,
                 action: Action::GetObject,
                 effect: Effect::Write,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::CreateShareLinkRequest>,
             },
             Rpc {
@@ -1392,6 +1770,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Known,
                 action: Action::CairnListShareLinks,
                 effect: Effect::Read,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ShareLinkQuery>,
             },
             Rpc {
@@ -1399,6 +1779,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Known,
                 action: Action::CairnEndShareLink,
                 effect: Effect::Write,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ShareLinkQuery>,
             },
             Rpc {
@@ -1406,6 +1788,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::EndLoginRequest>,
             },
             Rpc {
@@ -1413,6 +1797,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ConsoleLogin>,
             },
             Rpc {
@@ -1420,6 +1806,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::HasShareLinkRequest>,
             },
         ],
@@ -1432,6 +1820,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Read,
                 action: Action::GetObject,
                 effect: Effect::Read,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::LocateRequest>,
             },
             Rpc {
@@ -1439,6 +1829,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Write,
                 action: Action::PutObject,
                 effect: Effect::Step,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::GenerateDataKeyRequest>,
             },
         ],
@@ -1451,6 +1843,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Manage,
                 action: Action::PutReplicationConfiguration,
                 effect: Effect::Rights,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::AcceptReplicaRequest>,
             },
             Rpc {
@@ -1458,6 +1852,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Manage,
                 action: Action::PutReplicationConfiguration,
                 effect: Effect::Rights,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::PromoteReplicaRequest>,
             },
             Rpc {
@@ -1465,6 +1861,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::OpenSessionRequest>,
             },
             Rpc {
@@ -1472,6 +1870,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::SessionRef>,
             },
             Rpc {
@@ -1479,6 +1879,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::UpdateSessionRequest>,
             },
             Rpc {
@@ -1486,6 +1888,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::SyncObjectRequest>,
             },
             Rpc {
@@ -1493,6 +1897,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::HealDataRequest>,
             },
             Rpc {
@@ -1500,6 +1906,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::RecordMirrorHashRequest>,
             },
             Rpc {
@@ -1507,6 +1915,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::RecordDataCheckRequest>,
             },
             Rpc {
@@ -1514,6 +1924,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ListVersionDetailsRequest>,
             },
             Rpc {
@@ -1521,6 +1933,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Read,
                 action: Action::ListBucketVersions,
                 effect: Effect::Read,
+                is_open_to_access_keys: true,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::LookUpAliasesRequest>,
             },
         ],
@@ -1533,6 +1947,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Read,
                 action: Action::GetReplicationConfiguration,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ShowReplicationRequest>,
             },
             Rpc {
@@ -1540,6 +1956,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnListReplications,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: true,
                 decode: decode::<crate::v1::ListReplicationsRequest>,
             },
             Rpc {
@@ -1547,6 +1965,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Manage,
                 action: Action::PutReplicationConfiguration,
                 effect: Effect::Settings,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::SetReplicationRequest>,
             },
             Rpc {
@@ -1554,6 +1974,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Read,
                 action: Action::GetReplicationConfiguration,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ListChangesRequest>,
             },
             Rpc {
@@ -1561,6 +1983,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::RecordReplicationRequest>,
             },
             Rpc {
@@ -1568,6 +1992,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ShowReplicationStateRequest>,
             },
         ],
@@ -1580,6 +2006,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnListSites,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: true,
                 decode: decode::<crate::v1::ListSitesRequest>,
             },
             Rpc {
@@ -1587,6 +2015,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnSetRemote,
                 effect: Effect::Rights,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::SetRemoteRequest>,
             },
             Rpc {
@@ -1594,6 +2024,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnSetAccountMirror,
                 effect: Effect::Rights,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::SetAccountMirrorRequest>,
             },
             Rpc {
@@ -1601,6 +2033,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::SetAccountMirrorRequest>,
             },
             Rpc {
@@ -1608,6 +2042,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ListSharedRequest>,
             },
             Rpc {
@@ -1615,6 +2051,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::SharedRequest>,
             },
             Rpc {
@@ -1622,6 +2060,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::SharedRequest>,
             },
             Rpc {
@@ -1629,6 +2069,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::SharedRequest>,
             },
             Rpc {
@@ -1636,6 +2078,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::SharedRequest>,
             },
             Rpc {
@@ -1643,6 +2087,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnListSites,
                 effect: Effect::Read,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ListLocalChangesRequest>,
             },
             Rpc {
@@ -1650,6 +2096,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::ShowBucketSiteRequest>,
             },
             Rpc {
@@ -1657,6 +2105,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Daemon,
                 action: Action::CairnDaemon,
                 effect: Effect::Step,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::SetBucketSiteRequest>,
             },
             Rpc {
@@ -1664,6 +2114,8 @@ static TABLE: &[(&str, &[Rpc])] = &[
                 right: Right::Cluster,
                 action: Action::CairnUnfence,
                 effect: Effect::Settings,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
                 decode: decode::<crate::v1::UnfenceRequest>,
             },
         ],
@@ -1695,6 +2147,35 @@ impl ResourceNames for crate::v1::AcceptReplicaRequest {
     fn container(&self) -> Option<&str> {
         Some(&self.container)
     }
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                std::iter::once(self)
+                    .flat_map(|message| [&message.discard])
+                    .next()
+                    .copied(),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| [&message.user])
+                    {
+                        texts.push(format!("{}, discard", value0));
+                    }
+                    texts
+                },
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| [&message.user])
+                    {
+                        texts.push(format!("{}", value0));
+                    }
+                    texts
+                },
+            ),
+        ]
+            .concat()
+    }
 }
 impl ResourceNames for crate::v1::AccessKeyLoginRequest {}
 impl ResourceNames for crate::v1::AccountRequest {
@@ -1709,7 +2190,47 @@ impl ResourceNames for crate::v1::AccountStepRequest {
 }
 impl ResourceNames for crate::v1::AdmitRequest {}
 impl ResourceNames for crate::v1::AlertState {}
-impl ResourceNames for crate::v1::ChangeMembersRequest {}
+impl ResourceNames for crate::v1::ChangeMembersRequest {
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| &message.nodes)
+                    {
+                        texts.push(format!("{}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+    fn audit_changes(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                std::iter::once(self)
+                    .flat_map(|message| [&message.replace])
+                    .next()
+                    .copied(),
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("replace",));
+                    texts
+                },
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("remove",));
+                    texts
+                },
+            ),
+        ]
+            .concat()
+    }
+}
 impl ResourceNames for crate::v1::ChangePoliciesRequest {
     fn account(&self) -> Option<&str> {
         Some(&self.account)
@@ -1718,7 +2239,150 @@ impl ResourceNames for crate::v1::ChangePoliciesRequest {
         Some(&self.container)
     }
 }
-impl ResourceNames for crate::v1::ChangeSetsRequest {}
+impl ResourceNames for crate::v1::ChangeSetsRequest {
+    fn audit_changes(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| match &message.change {
+                            Some(
+                                crate::v1::change_sets_request::Change::Drain(value),
+                            ) => Some(value),
+                            _ => None,
+                        })
+                    {
+                        texts.push(format!("drain set {}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| match &message.change {
+                            Some(crate::v1::change_sets_request::Change::Keep(value)) => {
+                                Some(value)
+                            }
+                            _ => None,
+                        })
+                    {
+                        texts.push(format!("cancel the drain of set {}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| match &message.change {
+                            Some(
+                                crate::v1::change_sets_request::Change::Remove(value),
+                            ) => Some(value),
+                            _ => None,
+                        })
+                    {
+                        texts.push(format!("remove set {}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value1 in std::iter::once(self)
+                        .flat_map(|message| match &message.change {
+                            Some(
+                                crate::v1::change_sets_request::Change::Relocate(value),
+                            ) => Some(value),
+                            _ => None,
+                        })
+                        .flat_map(|message| [&message.to])
+                    {
+                        for value0 in std::iter::once(self)
+                            .flat_map(|message| match &message.change {
+                                Some(
+                                    crate::v1::change_sets_request::Change::Relocate(value),
+                                ) => Some(value),
+                                _ => None,
+                            })
+                            .flat_map(|message| [&message.partition])
+                        {
+                            texts
+                                .push(
+                                    format!("move partition {} to set {}", value0, value1),
+                                );
+                        }
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| match &message.change {
+                            Some(crate::v1::change_sets_request::Change::Rate(value)) => {
+                                Some(value)
+                            }
+                            _ => None,
+                        })
+                    {
+                        texts.push(format!("rate {}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                std::iter::once(self)
+                    .flat_map(|message| match &message.change {
+                        Some(crate::v1::change_sets_request::Change::Paused(value)) => {
+                            Some(value)
+                        }
+                        _ => None,
+                    })
+                    .next()
+                    .copied(),
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("pause balancing",));
+                    texts
+                },
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("resume balancing",));
+                    texts
+                },
+            ),
+            choose_phrases(
+                std::iter::once(self)
+                    .flat_map(|message| [&message.plan])
+                    .next()
+                    .copied(),
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("dry run",));
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+}
 impl ResourceNames for crate::v1::CheckAccessRequest {}
 impl ResourceNames for crate::v1::CheckChunksRequest {
     fn account(&self) -> Option<&str> {
@@ -1770,7 +2434,26 @@ impl ResourceNames for crate::v1::CompleteUploadRequest {
         Some(&self.upload.as_ref()?.object)
     }
 }
-impl ResourceNames for crate::v1::ConfirmClockRequest {}
+impl ResourceNames for crate::v1::ConfirmClockRequest {
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| [&message.partition])
+                    {
+                        texts.push(format!("partition {}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+}
 impl ResourceNames for crate::v1::ConsoleLogin {}
 impl ResourceNames for crate::v1::ContainerRequest {
     fn account(&self) -> Option<&str> {
@@ -1780,7 +2463,47 @@ impl ResourceNames for crate::v1::ContainerRequest {
         Some(&self.container)
     }
 }
-impl ResourceNames for crate::v1::CreateAccessKeyRequest {}
+impl ResourceNames for crate::v1::CreateAccessKeyRequest {
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value1 in std::iter::once(self)
+                        .flat_map(|message| [&message.user])
+                    {
+                        for value0 in std::iter::once(self)
+                            .flat_map(|message| [&message.id])
+                        {
+                            texts.push(format!("{} of {}", value0, value1));
+                        }
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+    fn audit_changes(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                std::iter::once(self)
+                    .flat_map(|message| [&message.is_admin])
+                    .next()
+                    .copied(),
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("admin",));
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+}
 impl ResourceNames for crate::v1::CreateAccountRequest {
     fn account(&self) -> Option<&str> {
         Some(&self.account)
@@ -1804,6 +2527,24 @@ impl ResourceNames for crate::v1::CreateShareLinkRequest {
     fn object(&self) -> Option<&str> {
         Some(&self.object)
     }
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| [&message.seconds])
+                    {
+                        texts.push(format!("valid for {} s", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
 }
 impl ResourceNames for crate::v1::CreateSnapshotRequest {
     fn account(&self) -> Option<&str> {
@@ -1813,7 +2554,43 @@ impl ResourceNames for crate::v1::CreateSnapshotRequest {
         Some(&self.container)
     }
 }
-impl ResourceNames for crate::v1::CreateTokenRequest {}
+impl ResourceNames for crate::v1::CreateTokenRequest {
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self).flat_map(|message| &message.user)
+                    {
+                        texts.push(format!("{}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+    fn audit_changes(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| [&message.seconds])
+                    {
+                        texts.push(format!("valid for {} s", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+}
 impl ResourceNames for crate::v1::CreateUploadRequest {
     fn account(&self) -> Option<&str> {
         Some(&self.account)
@@ -1825,7 +2602,25 @@ impl ResourceNames for crate::v1::CreateUploadRequest {
         Some(&self.object)
     }
 }
-impl ResourceNames for crate::v1::DeleteAccessKeyRequest {}
+impl ResourceNames for crate::v1::DeleteAccessKeyRequest {
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self).flat_map(|message| [&message.id])
+                    {
+                        texts.push(format!("{}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+}
 impl ResourceNames for crate::v1::DeleteAccountRequest {
     fn account(&self) -> Option<&str> {
         Some(&self.account)
@@ -1849,7 +2644,30 @@ impl ResourceNames for crate::v1::DeleteEmptyContainerRequest {
     }
 }
 impl ResourceNames for crate::v1::DeleteIdentityRequest {}
-impl ResourceNames for crate::v1::DeleteKmsKeyRequest {}
+impl ResourceNames for crate::v1::DeleteKmsKeyRequest {
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value1 in std::iter::once(self)
+                        .flat_map(|message| [&message.name])
+                    {
+                        for value0 in std::iter::once(self)
+                            .flat_map(|message| [&message.account])
+                        {
+                            texts.push(format!("{}:{}", value0, value1));
+                        }
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+}
 impl ResourceNames for crate::v1::DeleteObjectRequest {
     fn account(&self) -> Option<&str> {
         Some(&self.account)
@@ -1869,7 +2687,26 @@ impl ResourceNames for crate::v1::DeleteObjectsRequest {
         Some(&self.container)
     }
 }
-impl ResourceNames for crate::v1::DeleteUserRequest {}
+impl ResourceNames for crate::v1::DeleteUserRequest {
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| [&message.name])
+                    {
+                        texts.push(format!("{}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+}
 impl ResourceNames for crate::v1::DescribeObjectRequest {
     fn account(&self) -> Option<&str> {
         Some(&self.account)
@@ -1908,7 +2745,38 @@ impl ResourceNames for crate::v1::DropImportedRequest {
         Some(&self.container)
     }
 }
-impl ResourceNames for crate::v1::DropLostRequest {}
+impl ResourceNames for crate::v1::DropLostRequest {
+    fn audit_changes(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| [&message.partition])
+                    {
+                        texts.push(format!("partition {}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                std::iter::once(self)
+                    .flat_map(|message| [&message.force])
+                    .next()
+                    .copied(),
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("force",));
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+}
 impl ResourceNames for crate::v1::DueJobsRequest {}
 impl ResourceNames for crate::v1::Empty {}
 impl ResourceNames for crate::v1::EndLoginRequest {}
@@ -1929,7 +2797,47 @@ impl ResourceNames for crate::v1::FindContainersRequest {
     }
 }
 impl ResourceNames for crate::v1::FindDeletionRequest {}
-impl ResourceNames for crate::v1::FinishRecoveryRequest {}
+impl ResourceNames for crate::v1::FinishRecoveryRequest {
+    fn audit_changes(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| [&message.partition])
+                    {
+                        texts.push(format!("partition {}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                std::iter::once(self)
+                    .flat_map(|message| [&message.force])
+                    .next()
+                    .copied(),
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("force",));
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                std::iter::once(self).flat_map(|message| [&message.dry]).next().copied(),
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("dry run",));
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+}
 impl ResourceNames for crate::v1::FlushContainerRequest {
     fn account(&self) -> Option<&str> {
         Some(&self.account)
@@ -1938,7 +2846,26 @@ impl ResourceNames for crate::v1::FlushContainerRequest {
         Some(&self.container)
     }
 }
-impl ResourceNames for crate::v1::ForgetGatewayRequest {}
+impl ResourceNames for crate::v1::ForgetGatewayRequest {
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| [&message.gateway])
+                    {
+                        texts.push(format!("{}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+}
 impl ResourceNames for crate::v1::GatewayStatus {}
 impl ResourceNames for crate::v1::GenerateDataKeyRequest {
     fn account(&self) -> Option<&str> {
@@ -2149,7 +3076,66 @@ impl ResourceNames for crate::v1::MakeCurrentRequest {
     }
 }
 impl ResourceNames for crate::v1::MarkQuotasRequest {}
-impl ResourceNames for crate::v1::MarkVolumeRequest {}
+impl ResourceNames for crate::v1::MarkVolumeRequest {
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| [&message.volume])
+                    {
+                        texts.push(format!("volume {}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+    fn audit_changes(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| match &message.mark {
+                            Some(
+                                crate::v1::mark_volume_request::Mark::PauseSeconds(value),
+                            ) => Some(value),
+                            _ => None,
+                        })
+                    {
+                        texts.push(format!("pause {} s", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                std::iter::once(self)
+                    .flat_map(|message| match &message.mark {
+                        Some(
+                            crate::v1::mark_volume_request::Mark::AllowGarbage(value),
+                        ) => Some(value),
+                        _ => None,
+                    })
+                    .next()
+                    .map(|_| true),
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("allow garbage",));
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+}
 impl ResourceNames for crate::v1::MeasureFilesRequest {}
 impl ResourceNames for crate::v1::OpenSessionRequest {}
 impl ResourceNames for crate::v1::PrepareRequest {
@@ -2166,6 +3152,23 @@ impl ResourceNames for crate::v1::PromoteReplicaRequest {
     }
     fn container(&self) -> Option<&str> {
         Some(&self.container)
+    }
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                std::iter::once(self)
+                    .flat_map(|message| [&message.drill])
+                    .next()
+                    .copied(),
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("drill",));
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
     }
 }
 impl ResourceNames for crate::v1::PublishSnapshotRequest {
@@ -2193,11 +3196,126 @@ impl ResourceNames for crate::v1::PutDocumentRequest {
     }
 }
 impl ResourceNames for crate::v1::PutIdentityRequest {}
-impl ResourceNames for crate::v1::PutKmsKeyRequest {}
+impl ResourceNames for crate::v1::PutKmsKeyRequest {
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value1 in std::iter::once(self)
+                        .flat_map(|message| &message.key)
+                        .flat_map(|message| [&message.name])
+                    {
+                        for value0 in std::iter::once(self)
+                            .flat_map(|message| &message.key)
+                            .flat_map(|message| [&message.account])
+                        {
+                            texts.push(format!("{}:{}", value0, value1));
+                        }
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+}
 impl ResourceNames for crate::v1::PutMasterKeyRequest {}
-impl ResourceNames for crate::v1::PutUserRequest {}
+impl ResourceNames for crate::v1::PutUserRequest {
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| [&message.name])
+                    {
+                        texts.push(format!("{}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+    fn audit_changes(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                std::iter::once(self)
+                    .flat_map(|message| [&message.create])
+                    .next()
+                    .copied(),
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("create",));
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| {
+                            (message.role != 0)
+                                .then(|| {
+                                    message.role().as_str_name()[5usize..].to_lowercase()
+                                })
+                        })
+                    {
+                        texts.push(format!("role {}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+}
 impl ResourceNames for crate::v1::RaftMessage {}
-impl ResourceNames for crate::v1::RaiseLevelRequest {}
+impl ResourceNames for crate::v1::RaiseLevelRequest {
+    fn audit_changes(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value1 in std::iter::once(self)
+                        .flat_map(|message| [&message.level])
+                    {
+                        for value0 in std::iter::once(self)
+                            .flat_map(|message| [&message.partition])
+                        {
+                            texts
+                                .push(format!("partition {}, level {}", value0, value1));
+                        }
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                std::iter::once(self)
+                    .flat_map(|message| [&message.check_only])
+                    .next()
+                    .copied(),
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("check only",));
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+}
 impl ResourceNames for crate::v1::ReadIndexRequest {}
 impl ResourceNames for crate::v1::ReadPartitionsRequest {}
 impl ResourceNames for crate::v1::RebuildChunkRequest {}
@@ -2273,11 +3391,332 @@ impl ResourceNames for crate::v1::SetFrozenRequest {
         Some(&self.container)
     }
 }
-impl ResourceNames for crate::v1::SetGoalRequest {}
-impl ResourceNames for crate::v1::SetMinParityRequest {}
-impl ResourceNames for crate::v1::SetPoliciesBindRequest {}
-impl ResourceNames for crate::v1::SetPolicyClassRequest {}
-impl ResourceNames for crate::v1::SetPolicyRequest {}
+impl ResourceNames for crate::v1::SetGoalRequest {
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| &message.goal)
+                        .flat_map(|message| [&message.policy])
+                    {
+                        texts.push(format!("{}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+    fn audit_changes(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value1 in std::iter::once(self)
+                        .flat_map(|message| &message.goal)
+                        .flat_map(|message| [&message.disks])
+                    {
+                        for value0 in std::iter::once(self)
+                            .flat_map(|message| &message.goal)
+                            .flat_map(|message| [&message.hosts])
+                        {
+                            texts
+                                .push(
+                                    format!(
+                                        "host failures {}, disk failures {}", value0, value1
+                                    ),
+                                );
+                        }
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| &message.goal)
+                        .flat_map(|message| &message.replaces)
+                    {
+                        texts.push(format!("replaces {}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| &message.policy)
+                        .flat_map(|message| [&message.chunk_method])
+                    {
+                        texts.push(format!("method {}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value1 in std::iter::once(self)
+                        .flat_map(|message| &message.policy)
+                        .flat_map(|message| &message.small_bytes)
+                    {
+                        for value0 in std::iter::once(self)
+                            .flat_map(|message| &message.policy)
+                            .flat_map(|message| &message.small_policy)
+                        {
+                            texts.push(format!("{} up to {} bytes", value0, value1));
+                        }
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                std::iter::once(self)
+                    .flat_map(|message| [&message.make_default])
+                    .next()
+                    .copied(),
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("default",));
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| &message.class)
+                    {
+                        texts.push(format!("class {}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+}
+impl ResourceNames for crate::v1::SetMinParityRequest {
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| [&message.parity])
+                    {
+                        texts.push(format!("{}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+}
+impl ResourceNames for crate::v1::SetPoliciesBindRequest {
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                std::iter::once(self).flat_map(|message| [&message.all]).next().copied(),
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("all",));
+                    texts
+                },
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("s3",));
+                    texts
+                },
+            ),
+        ]
+            .concat()
+    }
+}
+impl ResourceNames for crate::v1::SetPolicyClassRequest {
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| &message.policy)
+                        .flat_map(|message| &message.policy)
+                        .flat_map(|message| [&message.name])
+                    {
+                        texts.push(format!("{}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+    fn audit_changes(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| &message.policy)
+                        .flat_map(|message| &message.policy)
+                        .flat_map(|message| [&message.chunk_method])
+                    {
+                        texts.push(format!("method {}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value1 in std::iter::once(self)
+                        .flat_map(|message| &message.policy)
+                        .flat_map(|message| &message.policy)
+                        .flat_map(|message| &message.small_bytes)
+                    {
+                        for value0 in std::iter::once(self)
+                            .flat_map(|message| &message.policy)
+                            .flat_map(|message| &message.policy)
+                            .flat_map(|message| &message.small_policy)
+                        {
+                            texts.push(format!("{} up to {} bytes", value0, value1));
+                        }
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                std::iter::once(self)
+                    .flat_map(|message| &message.policy)
+                    .flat_map(|message| [&message.make_default])
+                    .next()
+                    .copied(),
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("default",));
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| &message.class)
+                    {
+                        texts.push(format!("class {}", value0));
+                    }
+                    texts
+                },
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("class none",));
+                    texts
+                },
+            ),
+        ]
+            .concat()
+    }
+}
+impl ResourceNames for crate::v1::SetPolicyRequest {
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| &message.policy)
+                        .flat_map(|message| [&message.name])
+                    {
+                        texts.push(format!("{}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+    fn audit_changes(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| &message.policy)
+                        .flat_map(|message| [&message.chunk_method])
+                    {
+                        texts.push(format!("method {}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value1 in std::iter::once(self)
+                        .flat_map(|message| &message.policy)
+                        .flat_map(|message| &message.small_bytes)
+                    {
+                        for value0 in std::iter::once(self)
+                            .flat_map(|message| &message.policy)
+                            .flat_map(|message| &message.small_policy)
+                        {
+                            texts.push(format!("{} up to {} bytes", value0, value1));
+                        }
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                std::iter::once(self)
+                    .flat_map(|message| [&message.make_default])
+                    .next()
+                    .copied(),
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("default",));
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+}
 impl ResourceNames for crate::v1::SetRemoteRequest {}
 impl ResourceNames for crate::v1::SetReplicationRequest {
     fn account(&self) -> Option<&str> {
@@ -2286,11 +3725,315 @@ impl ResourceNames for crate::v1::SetReplicationRequest {
     fn container(&self) -> Option<&str> {
         Some(&self.container)
     }
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value1 in std::iter::once(self)
+                        .flat_map(|message| match &message.action {
+                            Some(
+                                crate::v1::set_replication_request::Action::Start(value),
+                            ) => Some(value),
+                            _ => None,
+                        })
+                        .flat_map(|message| [&message.bucket])
+                    {
+                        for value0 in std::iter::once(self)
+                            .flat_map(|message| match &message.action {
+                                Some(
+                                    crate::v1::set_replication_request::Action::Start(value),
+                                ) => Some(value),
+                                _ => None,
+                            })
+                            .flat_map(|message| [&message.remote])
+                        {
+                            texts.push(format!("start {}/{}", value0, value1));
+                        }
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                std::iter::once(self)
+                    .flat_map(|message| match &message.action {
+                        Some(crate::v1::set_replication_request::Action::Stop(value)) => {
+                            Some(value)
+                        }
+                        _ => None,
+                    })
+                    .next()
+                    .map(|_| true),
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("stop",));
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                std::iter::once(self)
+                    .flat_map(|message| match &message.action {
+                        Some(
+                            crate::v1::set_replication_request::Action::Verify(value),
+                        ) => Some(value),
+                        _ => None,
+                    })
+                    .next()
+                    .map(|_| true),
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("verify",));
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                std::iter::once(self)
+                    .flat_map(|message| match &message.action {
+                        Some(
+                            crate::v1::set_replication_request::Action::VerifyData(value),
+                        ) => Some(value),
+                        _ => None,
+                    })
+                    .next()
+                    .map(|_| true),
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("verify, reading the data",));
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                std::iter::once(self)
+                    .flat_map(|message| match &message.action {
+                        Some(
+                            crate::v1::set_replication_request::Action::Resume(value),
+                        ) => Some(value),
+                        _ => None,
+                    })
+                    .flat_map(|message| [&message.discard])
+                    .next()
+                    .copied(),
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("resume, discard",));
+                    texts
+                },
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("resume",));
+                    texts
+                },
+            ),
+        ]
+            .concat()
+    }
 }
-impl ResourceNames for crate::v1::SetSecretKeyRequest {}
-impl ResourceNames for crate::v1::SetSuspendedRequest {}
-impl ResourceNames for crate::v1::SetVolumeRequest {}
-impl ResourceNames for crate::v1::SetWorkerRequest {}
+impl ResourceNames for crate::v1::SetSecretKeyRequest {
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value1 in std::iter::once(self)
+                        .flat_map(|message| [&message.user])
+                    {
+                        for value0 in std::iter::once(self)
+                            .flat_map(|message| [&message.id])
+                        {
+                            texts.push(format!("{} of {}", value0, value1));
+                        }
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+}
+impl ResourceNames for crate::v1::SetSuspendedRequest {
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                std::iter::once(self)
+                    .flat_map(|message| [&message.is_account])
+                    .next()
+                    .copied(),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| [&message.name])
+                    {
+                        texts.push(format!("account {}", value0));
+                    }
+                    texts
+                },
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| [&message.name])
+                    {
+                        texts.push(format!("user {}", value0));
+                    }
+                    texts
+                },
+            ),
+        ]
+            .concat()
+    }
+}
+impl ResourceNames for crate::v1::SetVolumeRequest {
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self).flat_map(|message| [&message.id])
+                    {
+                        texts.push(format!("volume {}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+    fn audit_changes(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| {
+                            (message.administrative != 0)
+                                .then(|| {
+                                    message
+                                        .administrative()
+                                        .as_str_name()[15usize..]
+                                        .to_lowercase()
+                                })
+                        })
+                    {
+                        texts.push(format!("{}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                std::iter::once(self)
+                    .flat_map(|message| [&message.force])
+                    .next()
+                    .copied(),
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("force",));
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+}
+impl ResourceNames for crate::v1::SetWorkerRequest {
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| [&message.worker])
+                    {
+                        texts.push(format!("{}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+    fn audit_changes(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| &message.pause_seconds)
+                    {
+                        texts.push(format!("pause {} s", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+            choose_phrases(
+                std::iter::once(self)
+                    .flat_map(|message| &message.rate)
+                    .next()
+                    .map(|_| true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| &message.rate)
+                        .flat_map(|message| &message.value)
+                    {
+                        texts.push(format!("rate {}", value0));
+                    }
+                    texts
+                },
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("rate none",));
+                    texts
+                },
+            ),
+            choose_phrases(
+                std::iter::once(self)
+                    .flat_map(|message| &message.period_seconds)
+                    .next()
+                    .map(|_| true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self)
+                        .flat_map(|message| &message.period_seconds)
+                        .flat_map(|message| &message.value)
+                    {
+                        texts.push(format!("period {} s", value0));
+                    }
+                    texts
+                },
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("period none",));
+                    texts
+                },
+            ),
+            choose_phrases(
+                std::iter::once(self).flat_map(|message| [&message.run]).next().copied(),
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("run",));
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+}
 impl ResourceNames for crate::v1::ShareLinkQuery {}
 impl ResourceNames for crate::v1::SharedRequest {}
 impl ResourceNames for crate::v1::ShowBucketSiteRequest {}
@@ -2385,8 +4128,70 @@ impl ResourceNames for crate::v1::TruncateObjectRequest {
         Some(&self.object)
     }
 }
-impl ResourceNames for crate::v1::UnfenceRequest {}
-impl ResourceNames for crate::v1::UpdateAccessKeyRequest {}
+impl ResourceNames for crate::v1::UnfenceRequest {
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value1 in std::iter::once(self)
+                        .flat_map(|message| [&message.bucket])
+                    {
+                        for value0 in std::iter::once(self)
+                            .flat_map(|message| [&message.owner])
+                        {
+                            texts.push(format!("{}/{}", value0, value1));
+                        }
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+}
+impl ResourceNames for crate::v1::UpdateAccessKeyRequest {
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self).flat_map(|message| [&message.id])
+                    {
+                        texts.push(format!("{}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+    fn audit_changes(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                std::iter::once(self)
+                    .flat_map(|message| &message.enabled)
+                    .next()
+                    .copied(),
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("enable",));
+                    texts
+                },
+                {
+                    let mut texts = Vec::new();
+                    texts.push(format!("disable",));
+                    texts
+                },
+            ),
+        ]
+            .concat()
+    }
+}
 impl ResourceNames for crate::v1::UpdateAccountRequest {
     fn account(&self) -> Option<&str> {
         Some(&self.account)

@@ -1,11 +1,10 @@
 //! Conversions between messages and [`model`] types. Decoding validates the message.
 //!
-//! Most conversions are one list of fields, for `convert!` or one of its two variants in `macros.rs`. A conversion is
+//! The reports for operators need no code here: see the option `model` in `options.proto`. Most other conversions are one list of fields, for `convert!` or one of its two variants in `macros.rs`. A conversion is
 //! written by hand if its fields do not correspond one to one, are checked together, or serve an older re
 //!
 //! A forgotten field must not compile. So every conversion takes its message apart without `..`, and builds it without
-//! `..Default::default()`. Only a new field of a `#[non_exhaustive]` type escapes the compiler; the round trips in
-//! `tests` find that one.
+//! `..Default::default()`.
 
 // A field that is taken out of a message and not used would be lost.
 #![deny(unused_variables)]
@@ -22,16 +21,14 @@ mod job;
 mod listing;
 mod lock;
 mod maintenance;
-mod members;
 mod object;
 mod protection;
 mod recovery;
 mod replica;
 mod replication;
+mod report;
 mod revision;
-mod sets;
 mod small;
-mod space;
 #[cfg(test)]
 mod tests;
 mod timeline;

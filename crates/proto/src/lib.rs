@@ -5,7 +5,8 @@
 //! - [`convert`] converts messages to the types of [`model`] and back. Converted values are valid, and need
 //!   no further checks.
 //! - `status` maps [`model::ErrorKind`] to gRPC status codes and back.
-//! - `rights` has the right, action and effect of each RPC.
+//! - `rights` has the right, action, effect and audit text of each RPC.
+//! - [`routed_calls!`] and [`served_calls!`] list the RPCs for the client and for the metadata node.
 //! - [`Codec`] encodes and decodes the messages of streams.
 #![forbid(unsafe_code)]
 
@@ -63,3 +64,5 @@ pub mod v1 {
     #![allow(clippy::all)]
     include!("../generated/cairn.v1.rs");
 }
+
+include!("../generated/calls.rs");

@@ -5,7 +5,7 @@
 
 use crate::rpc::Payload;
 use model::{Action, Right, action::Service};
-use std::{any::Any, collections::BTreeSet, sync::LazyLock};
+use std::any::Any;
 use tonic::{Status, codegen::Bytes};
 
 /// The names in a request, as they were sent and not yet validated. Every request type implements this trait. A name is
@@ -23,6 +23,16 @@ pub trait ResourceNames: Any + Send + Sync {
     fn object(&self) -> Option<&str> {
         None
     }
+
+    /// The phrases of the option `audit_target`.
+    fn audit_targets(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// The phrases of the option `audit_change`.
+    fn audit_changes(&self) -> Vec<String> {
+        Vec::new()
+    }
 }
 
 /// What an RPC does.
@@ -38,25 +48,6 @@ pub enum Effect {
     Login,
 }
 
-/// The RPCs that the token of an access key may call: those with effects that S3 has too. The metadata nodes then
-/// decide each call by S3's rules as well. A new RPC is closed to access keys until it is listed here. One that changes
-/// an object must also record its writer, or a rewind of the key would miss the change.
-const OPEN_TO_ACCESS_KEYS: &str = "GetMap ShowAccount ListContainers \
-    CreateContainer ShowContainer UpdateContainer LockContainer DeleteContainer DeleteEmptyContainer \
-    ListObjects ResolveContent LookUpAliases PurgeContainer FlushContainer \
-    ShowObject ShowRevision Locate LocateRevision LocateParts KeepContent ReportDamage GetDataKey \
-    CreateShareLink ListShareLinks EndShareLink \
-    Prepare StagePage Commit StoreObject StoreSmall Abort GenerateDataKey \
-    CreateUpload StorePart CompleteUpload AbortUpload ListParts ListUploads \
-    UpdateObject DescribeObject LockObject TruncateObject \
-    DeleteObject DeleteObjects RemoveObject RemoveObjects";
-
-/// The RPCs that a viewer may call. None changes a record, or returns an object or a secret.
-const OPEN_TO_VIEWERS: &str = "GetMap GetStatus GetUpkeep GetMembers GetSets GetRecovery ListLostObjects \
-    GetActivity GetTrace GetUsage GetAccountUsage GetSpace \
-    ListJobs ListReplications ListSites ListAccessKeys \
-    ListAccounts ListSuspendedAccounts ShowAccount ListContainers FindContainers";
-
 /// A method and its options.
 #[derive(Debug)]
 pub struct Rpc {
@@ -68,6 +59,10 @@ pub struct Rpc {
     pub action: Action,
     /// What the method does.
     pub effect: Effect,
+    /// Whether the token of an access key may make the call, if the key's rights allow that.
+    pub is_open_to_access_keys: bool,
+    /// Whether the role `viewer` may make the call, whatever right it needs.
+    pub is_open_to_viewers: bool,
     /// Decodes a request.
     pub decode: fn(Bytes) -> Result<Box<dyn ResourceNames>, Status>,
 }
@@ -85,18 +80,6 @@ impl Rpc {
         TABLE.iter().flat_map(|(_, methods)| *methods)
     }
 
-    /// Whether the token of an access key may make the call, if the key's rights allow that.
-    pub fn is_open_to_access_keys(&self) -> bool {
-        static NAMES: LazyLock<BTreeSet<&str>> =
-            LazyLock::new(|| OPEN_TO_ACCESS_KEYS.split_whitespace().collect());
-        self.right <= Right::Manage && NAMES.contains(self.name)
-    }
-
-    /// Whether the role `viewer` may make the call, whatever right it needs.
-    pub fn is_open_to_viewers(&self) -> bool {
-        OPEN_TO_VIEWERS.split_whitespace().any(|name| name == self.name)
-    }
-
     /// Whether a policy can allow the call to a user whose base role lacks the right.
     pub fn is_open_to_policies(&self) -> bool {
         self.right.is_of_account() && self.action.is_of(Service::S3)
@@ -107,7 +90,21 @@ fn decode<M: Payload + ResourceNames>(bytes: Bytes) -> Result<Box<dyn ResourceNa
     Ok(Box::new(M::decode_from(bytes)?))
 }
 
-include!("../generated/rights.rs");
+/// The rule of a `Phrase` in `options.proto`. `when` is `None` for an absent field.
+fn choose_phrases(when: Option<bool>, texts: Vec<String>, otherwise: Vec<String>) -> Vec<String> {
+    match when {
+        None => Vec::new(),
+        Some(true) if !texts.is_empty() => texts,
+        Some(_) => otherwise,
+    }
+}
+
+#[allow(clippy::all)]
+mod generated {
+    use super::*;
+    include!("../generated/rights.rs");
+}
+use generated::TABLE;
 
 #[cfg(test)]
 mod tests {
@@ -153,8 +150,8 @@ mod tests {
 
     #[test]
     fn access_keys_reach_only_rpcs_that_an_action_of_s3_decides() {
-        let open = Vec::from_iter(Rpc::all().filter(|rpc| rpc.is_open_to_access_keys()));
-        assert_eq!(open.len(), OPEN_TO_ACCESS_KEYS.split_whitespace().count());
+        let open = Vec::from_iter(Rpc::all().filter(|rpc| rpc.is_open_to_access_keys));
+        assert_eq!(open.len(), 46);
         for rpc in open {
             let needs_no_right = ["GetMap", "ListShareLinks", "EndShareLink"].contains(&rpc.name);
             assert!(rpc.is_open_to_policies() || needs_no_right, "{}", rpc.name);
@@ -164,8 +161,8 @@ mod tests {
 
     #[test]
     fn viewers_reach_only_rpcs_that_change_nothing() {
-        let open = Vec::from_iter(Rpc::all().filter(|rpc| rpc.is_open_to_viewers()));
-        assert_eq!(open.len(), OPEN_TO_VIEWERS.split_whitespace().count());
+        let open = Vec::from_iter(Rpc::all().filter(|rpc| rpc.is_open_to_viewers));
+        assert_eq!(open.len(), 21);
         for rpc in open {
             assert!(matches!(rpc.effect, Effect::Status | Effect::Read), "{}", rpc.name);
         }

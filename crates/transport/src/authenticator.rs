@@ -269,11 +269,11 @@ impl Gate {
         {
             return Err(if claims.access_key.is_some() { key_revoked() } else { revoked() });
         }
-        if caller.access_key().is_some() && !rpc.is_open_to_access_keys() {
+        if caller.access_key().is_some() && !rpc.is_open_to_access_keys {
             return Err(denied_to_access_key(rpc.name));
         }
         if caller.is_viewer() {
-            return rpc.is_open_to_viewers().then_some(()).ok_or_else(denied);
+            return rpc.is_open_to_viewers.then_some(()).ok_or_else(denied);
         }
         caller.check_role(if rpc.is_open_to_policies() { Right::Known } else { rpc.right })
     }

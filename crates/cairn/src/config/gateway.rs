@@ -144,10 +144,11 @@ pub struct AnonymousLimits {
 
 impl AnonymousLimits {
     fn limits(&self) -> anyhow::Result<Limits> {
-        let mut limits = Limits::default();
-        limits.requests = self.requests.map(NonZeroU32::get);
-        limits.bytes = self.bytes.map(|bytes| bytes.0);
-        limits.transfers = self.transfers.map(NonZeroU32::get);
+        let limits = Limits {
+            requests: self.requests.map(NonZeroU32::get),
+            bytes: self.bytes.map(|bytes| bytes.0),
+            transfers: self.transfers.map(NonZeroU32::get),
+        };
         if limits.bytes == Some(0) {
             return Err(usage!("anonymous_limits has bytes = 0: leave it out for no limit"));
         }

@@ -242,7 +242,7 @@ async fn former_set(config: &ServerSettings, data: &Path, address: &str) -> anyh
     let client = client_of_members(config, data, address, SETS_TIMEOUT);
     let client = client.context("cannot read the credentials or the cluster secret")?;
     let sets = client.cluster().sets().await?.sets;
-    let own = sets.iter().find(|set| set.nodes.iter().any(|node| node.member.address == address));
+    let own = sets.iter().find(|set| set.nodes.iter().any(|node| node.address == address));
     Ok(own.map_or(SetId::FIRST, |set| set.set))
 }
 

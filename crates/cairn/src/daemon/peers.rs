@@ -163,9 +163,9 @@ pub async fn further_set_exists(
 pub async fn replace_old_member(client: &Client, id: NodeId, address: &str) {
     let attempt = async || {
         let nodes = client.cluster().members().await?.nodes;
-        ensure!(nodes.iter().any(|node| node.member.id == id), "this server has not joined yet");
+        ensure!(nodes.iter().any(|node| node.id == id), "this server has not joined yet");
         let silent_voters = nodes.iter().filter(|node| node.votes && node.trouble.is_some());
-        let mut members = silent_voters.map(|node| &node.member).filter(|old| !old.leaving);
+        let mut members = silent_voters.filter(|old| !old.leaving);
         let Some(old) = members.find(|old| old.address == address && old.id != id) else {
             return Ok(());
         };

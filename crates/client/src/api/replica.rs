@@ -50,8 +50,7 @@ impl Replication {
     pub async fn details(&self, query: &DetailsQuery) -> Result<DetailsPage, Error> {
         let page = replication_call!(
             self.handle,
-            Read,
-            ReplicasClient::list_version_details,
+            list_version_details,
             ListVersionDetailsRequest { query: Some(query.into()) }
         )?;
         Ok(page.try_into()?)
@@ -90,8 +89,7 @@ impl Replication {
         for items in items.chunks(MAX_DETAILS) {
             let response = replication_call!(
                 self.handle,
-                Read,
-                ReplicasClient::look_up_aliases,
+                look_up_aliases,
                 LookUpAliasesRequest { items: items.to_vec() }
             )?;
             found.extend(response.items);
@@ -111,8 +109,7 @@ impl Replication {
     ) -> Result<(JobId, Peer), Error> {
         let opened = replication_call!(
             self.handle,
-            Write,
-            ReplicasClient::open_session,
+            open_session,
             OpenSessionRequest {
                 request_id: self.handle.metadata.request_id(),
                 source: Some(source.into()),

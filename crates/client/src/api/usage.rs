@@ -1,13 +1,10 @@
 //! The sizes of an account's buckets, and of a bucket's folders.
 
-use crate::{
-    Client, Error,
-    rpc::metadata::{CallRoute, call},
-};
+use crate::{Client, Error, rpc::metadata::CallRoute};
 use boxed::boxed;
 use futures::TryStreamExt;
 use model::{AccountName, ContainerName, ErrorKind, ObjectEntry, Sizes, UsageReport};
-use proto::v1::{self, upkeep_client::UpkeepClient};
+use proto::v1;
 use serde::Serialize;
 use std::cmp::Reverse;
 
@@ -55,8 +52,7 @@ impl Client {
         let request = v1::GetAccountUsageRequest { account: account.to_string(), limit };
         let route = CallRoute::Slot(account.slot());
         let metadata = &self.inner.metadata;
-        let report = call!(metadata, route, Read, UpkeepClient::get_account_usage, request).await?;
-        Ok(report.try_into()?)
+        metadata.get_account_usage(route, request).await
     }
 
     /// Adds up the objects with a prefix, by the next `/` in their names. This lists every version and delete marker
@@ -143,8 +139,7 @@ mod tests {
     fn the_largest_of_many_folders_are_kept_whole() {
         let mut all = FolderSizes::default();
         for folder in 0..5000 {
-            let mut sizes = Sizes::default();
-            sizes.current_bytes = folder % 2500;
+            let sizes = Sizes { current_bytes: folder % 2500, ..Default::default() };
             for rest in ["", "/a", "/b/c"] {
                 all.add("é/", &format!("é/{folder:04}{rest}"), sizes);
             }

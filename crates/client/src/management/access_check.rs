@@ -1,13 +1,9 @@
 //! Asks whether a request would be allowed.
 
-use crate::{
-    Error,
-    management::iam::Iam,
-    rpc::metadata::{DIRECTORY, call},
-};
+use crate::{Error, management::iam::Iam};
 use boxed::boxed;
-use model::{AccessKeyId, AccountName, IdentityName, Protocol};
-use proto::v1::{self, check_access_request::Claim, iam_client::IamClient};
+use model::{AccessKeyId, AccountName, IdentityName, Protocol, report::AccessAnswer};
+use proto::v1::{self, check_access_request::Claim};
 use std::{collections::BTreeMap, net::IpAddr};
 
 /// A request for [`Iam::check`] to decide. Conditions see it without headers.
@@ -51,20 +47,6 @@ impl AccessQuestion {
     }
 }
 
-/// The result of [`Iam::check`].
-#[derive(Debug, Clone)]
-#[non_exhaustive]
-pub struct AccessAnswer {
-    /// Whether the request is allowed.
-    pub allowed: bool,
-    /// The rule or statement that decides.
-    pub reason: String,
-    /// What the caller may not see, and may change the decision.
-    pub incomplete: Option<String>,
-    /// Remarks on the question, such as that its bucket does not exist.
-    pub notes: Vec<String>,
-}
-
 impl Iam {
     /// Decides a request without making it. Users may always ask about themselves. Asking about another user of the
     /// account needs the role `admin` or the action `iam:SimulatePrincipalPolicy`.
@@ -85,9 +67,6 @@ impl Iam {
             source: question.source.map(|address| address.to_string()),
             plain_http: question.plain_http,
         };
-        let metadata = &self.client.inner.metadata;
-        let v1::CheckAccessResponse { allowed, reason, incomplete, notes } =
-            call!(metadata, DIRECTORY, Read, IamClient::check_access, request).await?;
-        Ok(AccessAnswer { allowed, reason, incomplete, notes })
+        self.client.metadata().check_access(request).await
     }
 }

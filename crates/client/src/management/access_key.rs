@@ -1,14 +1,10 @@
 //! S3 access keys, and the master key that encrypts (seals) their secrets.
 
-use crate::{
-    Client, Error,
-    rpc::metadata::{DIRECTORY, MetadataRpc, call},
-};
+use crate::{Client, Error, rpc::metadata::MetadataRpc};
 use boxed::boxed;
-use model::{AccessKey, AccessKeyId, Sealed, SecretKey, UserName, level};
+use model::{AccessKey, AccessKeyId, Sealed, SecretKey, UserName, report::PasswordCheck};
 use proto::v1::{
     self,
-    keys_client::KeysClient,
     update_access_key_request::{Expiry, Policy},
 };
 use std::sync::Arc;
@@ -18,18 +14,6 @@ use transport::SealingKey;
 #[derive(Clone)]
 pub struct AccessKeys {
     metadata: Arc<MetadataRpc>,
-}
-
-/// What [`AccessKeys::check_password`] has found.
-#[doc(hidden)]
-#[derive(Debug, Clone)]
-pub struct PasswordCheck {
-    /// Whether the password is one of the secret keys.
-    pub is_secret_key: bool,
-    /// The stored key that has this secret.
-    pub access_key: Option<String>,
-    /// Whether the user still has its first password, and that was not generated.
-    pub is_first_and_chosen: bool,
 }
 
 impl Client {
@@ -85,8 +69,7 @@ impl AccessKeys {
             is_admin: key.is_admin,
             as_user: key.is_created_by_user,
         };
-        let created =
-            call!(self.metadata, DIRECTORY, Write, KeysClient::create_access_key, request);
+        let created = self.metadata.create_access_key(request);
         let created = AccessKey::try_from(created.await?)?;
         // A node of 0.5 ignores the flag.
         if key.is_admin && !created.is_admin {
@@ -105,8 +88,7 @@ impl AccessKeys {
                 user: user.map(ToString::to_string),
                 after: keys.last().cloned().map(Into::into),
             };
-            let page = call!(self.metadata, DIRECTORY, Read, KeysClient::list_access_keys, request)
-                .await?;
+            let page = self.metadata.list_access_keys(request).await?;
             let has_more = page.truncated && !page.keys.is_empty();
             for key in page.keys {
                 keys.push(key.try_into()?);
@@ -170,8 +152,7 @@ impl AccessKeys {
             policy: policy.map(|text| Policy { text }),
             expiry,
         };
-        call!(self.metadata, DIRECTORY, Write, KeysClient::update_access_key, request).await?;
-        Ok(())
+        self.metadata.update_access_key(request).await
     }
 
     /// Whether a key exists and has this secret. For operators.
@@ -183,7 +164,7 @@ impl AccessKeys {
     ) -> Result<bool, Error> {
         let request =
             v1::CheckSecretKeyRequest { id: id.to_string(), secret: secret.reveal().to_owned() };
-        let response = call!(self.metadata, DIRECTORY, Read, KeysClient::check_secret_key, request);
+        let response = self.metadata.check_secret_key(request);
         Ok(response.await?.matches)
     }
 
@@ -196,17 +177,7 @@ impl AccessKeys {
         secrets: Vec<String>,
     ) -> Result<PasswordCheck, Error> {
         let request = v1::CheckPasswordRequest { user: user.to_string(), secrets };
-        let response = call!(
-            self.metadata,
-            DIRECTORY,
-            Read,
-            KeysClient::check_password,
-            request,
-            level::ENDED_LOGINS
-        );
-        let v1::CheckPasswordResponse { is_secret_key, access_key, is_first_and_chosen } =
-            response.await?;
-        Ok(PasswordCheck { is_secret_key, access_key, is_first_and_chosen })
+        self.metadata.check_password(request).await
     }
 
     /// Replaces the secret of a user's key atomically. The key keeps its policy, and stays enabled or disabled. For
@@ -224,8 +195,7 @@ impl AccessKeys {
             user: user.to_string(),
             secret: secret.reveal().to_owned(),
         };
-        call!(self.metadata, DIRECTORY, Write, KeysClient::set_secret_key, request).await?;
-        Ok(())
+        self.metadata.set_secret_key(request).await
     }
 
     /// Deletes a key. Gateways may cache it for a few more seconds.
@@ -246,8 +216,7 @@ impl AccessKeys {
             request_id: self.metadata.request_id(),
             id: id.to_string(),
         };
-        call!(self.metadata, DIRECTORY, Write, KeysClient::delete_access_key, request).await?;
-        Ok(())
+        self.metadata.delete_access_key(request).await
     }
 
     /// Returns a key, enabled or not, with its decrypted secret. For daemons. Returns `None` if the key does not exist,
@@ -261,8 +230,7 @@ impl AccessKeys {
         master: &SealingKey,
     ) -> Result<Option<(AccessKey, SecretKey)>, Error> {
         let request = v1::FindAccessKeyRequest { id: id.to_string() };
-        let response =
-            call!(self.metadata, DIRECTORY, Read, KeysClient::find_access_key, request).await?;
+        let response = self.metadata.find_access_key(request).await?;
         let Some(details) = response.key.map(AccessKey::try_from).transpose()? else {
             return Ok(None);
         };
@@ -281,8 +249,7 @@ impl AccessKeys {
         let request =
             v1::ReportKeyUsesRequest { ids: ids.iter().map(ToString::to_string).collect() };
         // The call is idempotent, so it can be repeated like a read.
-        call!(self.metadata, DIRECTORY, Read, KeysClient::report_key_uses, request).await?;
-        Ok(())
+        self.metadata.report_key_uses(request).await
     }
 
     /// Returns the master key, decrypted with the sealing key that derives from the cluster secret.
@@ -335,7 +302,7 @@ impl AccessKeys {
     }
 
     async fn fetch_sealed_master_keys(&self) -> Result<Vec<Sealed>, Error> {
-        let key = call!(self.metadata, DIRECTORY, Read, KeysClient::get_master_key, v1::Empty {});
+        let key = self.metadata.get_master_key();
         Ok(key.await?.seals.into_iter().map(Sealed).collect())
     }
 
@@ -350,7 +317,6 @@ impl AccessKeys {
             expected: bytes(expected),
             seals: bytes(seals),
         };
-        call!(self.metadata, DIRECTORY, Write, KeysClient::put_master_key, request).await?;
-        Ok(())
+        self.metadata.put_master_key(request).await
     }
 }

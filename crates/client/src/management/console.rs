@@ -5,17 +5,9 @@ use crate::{
     rpc::metadata::{DIRECTORY, call},
 };
 use boxed::boxed;
-use model::{AccessKey, IdentityName, Protocol, SecretKey, iam::ConsoleLogin, level};
-use proto::v1::{self, iam_client::IamClient, users_client::UsersClient};
+use model::{AccessKey, IdentityName, Protocol, SecretKey, iam::ConsoleLogin};
+use proto::v1::{self, users_client::UsersClient};
 use std::net::IpAddr;
-
-/// Sends a call of the service, and awaits the response.
-macro_rules! send {
-    ($client:expr, $effect:ident, $method:ident, $request:expr) => {{
-        let metadata = &$client.inner.metadata;
-        call!(metadata, DIRECTORY, $effect, IamClient::$method, $request, level::ENDED_LOGINS).await
-    }};
-}
 
 #[doc(hidden)]
 impl Client {
@@ -46,15 +38,14 @@ impl Client {
     pub async fn end_login(&self, login: &ConsoleLogin) -> Result<(), Error> {
         let request_id = self.inner.metadata.request_id();
         let request = v1::EndLoginRequest { request_id, login: Some(login.clone().into()) };
-        send!(self, Write, end_login, request)?;
-        Ok(())
+        self.inner.metadata.end_login(request).await
     }
 
     /// Whether a logout has ended a login.
     #[boxed]
     pub async fn is_logged_out(&self, login: &ConsoleLogin) -> Result<bool, Error> {
         let request = v1::ConsoleLogin::from(login.clone());
-        Ok(send!(self, Read, is_logged_out, request)?.is_logged_out)
+        Ok(self.inner.metadata.is_logged_out(request).await?.is_logged_out)
     }
 
     /// Whether a share link of a user or IAM role has not been ended. It may have expired.
@@ -62,6 +53,6 @@ impl Client {
     pub async fn has_share_link(&self, principal: &IdentityName, id: &str) -> Result<bool, Error> {
         let principal = Some(principal.clone().into());
         let request = v1::HasShareLinkRequest { principal, id: id.to_owned() };
-        Ok(send!(self, Read, has_share_link, request)?.exists)
+        Ok(self.inner.metadata.has_share_link(request).await?.exists)
     }
 }

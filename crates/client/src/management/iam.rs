@@ -1,28 +1,17 @@
 //! Identities and KMS keys, for operators and gateways.
 
-use crate::{
-    Client, Error,
-    rpc::metadata::{DIRECTORY, call},
-};
+use crate::{Client, Error};
 use boxed::boxed;
 use model::{
     AccountName, AccountNumber, Identity, IdentityKind, IdentityName, KmsKey, KmsKeyRef, Principal,
     Subject,
 };
-use proto::v1::{self, iam_client::IamClient};
+use proto::v1;
 
 /// Maximum attempts of an update that loses against concurrent ones. Each loss means that another update succeeded.
 const MAX_ATTEMPTS: usize = 64;
 
 type IdentityChange<'a> = &'a (dyn Fn(&mut Identity) + Sync);
-
-/// Sends a call of the service, and awaits the response.
-macro_rules! send {
-    ($iam:expr, $effect:ident, $method:ident, $request:expr) => {{
-        let metadata = &$iam.client.inner.metadata;
-        call!(metadata, DIRECTORY, $effect, IamClient::$method, $request).await
-    }};
-}
 
 /// The API for users' rights, groups, IAM roles, named policies, OIDC providers and KMS keys, from [`Client::iam`].
 /// Other users than operators can only [check](Self::check) requests, and read the identities of their account as far as
@@ -53,7 +42,8 @@ impl Iam {
     /// Returns an identity. Every user has one, which is empty at first.
     #[boxed]
     pub async fn get(&self, name: &IdentityName) -> Result<Option<Identity>, Error> {
-        let mut page = send!(self, Read, get_identity, v1::IdentityName::from(name.clone()))?;
+        let mut page =
+            self.client.metadata().get_identity(v1::IdentityName::from(name.clone())).await?;
         Ok(page.identities.pop().map(TryInto::try_into).transpose()?)
     }
 
@@ -89,8 +79,8 @@ impl Iam {
             let after = identities.last().map_or("", |last| &last.name.name);
             let request = v1::IdentityName::from(IdentityName::new(account.cloned(), kind, after));
             let page = match names_only {
-                true => send!(self, Read, list_identity_names, request)?,
-                false => send!(self, Read, list_identities, request)?,
+                true => self.client.metadata().list_identity_names(request).await?,
+                false => self.client.metadata().list_identities(request).await?,
             };
             for identity in page.identities {
                 identities.push(identity.try_into()?);
@@ -105,7 +95,8 @@ impl Iam {
     /// Lists the members of a group, or the identities that a named or built-in policy is attached to.
     #[boxed]
     pub async fn holders(&self, name: &IdentityName) -> Result<Vec<IdentityName>, Error> {
-        let holders = send!(self, Read, list_holders, v1::IdentityName::from(name.clone()))?;
+        let holders =
+            self.client.metadata().list_holders(v1::IdentityName::from(name.clone())).await?;
         Ok(holders.names.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?)
     }
 
@@ -144,7 +135,7 @@ impl Iam {
 
     async fn name_page(&self, request: v1::ListNamePageRequest) -> Result<NamePage, Error> {
         let metadata = &self.client.inner.metadata;
-        let page = call!(metadata, DIRECTORY, Read, IamClient::list_name_page, request).await?;
+        let page = metadata.list_name_page(request).await?;
         let names = page.names.into_iter().map(IdentityName::try_from).collect::<Result<_, _>>()?;
         Ok(NamePage { names, next: page.next.map(IdentityName::try_from).transpose()? })
     }
@@ -171,7 +162,7 @@ impl Iam {
     async fn write(&self, identity: &Identity, create_user: bool) -> Result<Identity, Error> {
         let (request_id, identity) = (self.request_id(), Some(identity.clone().into()));
         let request = v1::PutIdentityRequest { request_id, identity, create_user };
-        Ok(send!(self, Write, put_identity, request)?.try_into()?)
+        Ok(self.client.metadata().put_identity(request).await?.try_into()?)
     }
 
     /// Reads, changes and stores an identity, and starts over after a concurrent change. Writes nothing if `change`
@@ -215,13 +206,14 @@ impl Iam {
     pub async fn delete(&self, name: &IdentityName, revision: Option<u64>) -> Result<(), Error> {
         let (request_id, name) = (self.request_id(), Some(name.clone().into()));
         let request = v1::DeleteIdentityRequest { request_id, name, revision };
-        send!(self, Write, delete_identity, request).map(drop)
+        self.client.metadata().delete_identity(request).await
     }
 
     /// Returns a user or IAM role with all policies that apply to it.
     #[boxed]
     pub async fn resolve(&self, name: &IdentityName) -> Result<Option<Principal>, Error> {
-        let response = send!(self, Read, resolve_principal, v1::IdentityName::from(name.clone()))?;
+        let response =
+            self.client.metadata().resolve_principal(v1::IdentityName::from(name.clone())).await?;
         Ok(response.principal.map(TryInto::try_into).transpose()?)
     }
 
@@ -249,7 +241,7 @@ impl Iam {
 
     async fn numbered_accounts(&self, first: u64, limit: u32) -> Result<Vec<AccountName>, Error> {
         let request = v1::ListNumberedAccountsRequest { first, limit };
-        let page = send!(self, Read, list_numbered_accounts, request)?;
+        let page = self.client.metadata().list_numbered_accounts(request).await?;
         Ok(page.accounts.iter().map(|account| account.parse()).collect::<Result<_, _>>()?)
     }
 
@@ -265,7 +257,11 @@ impl Iam {
             KmsKeyRef::Number(number) => (None, *number),
         };
         let request = v1::GetKmsKeyRequest { account: account.to_string(), name, number };
-        Ok(send!(self, Read, get_kms_key, request)?
+        Ok(self
+            .client
+            .metadata()
+            .get_kms_key(request)
+            .await?
             .keys
             .pop()
             .map(TryInto::try_into)
@@ -278,7 +274,11 @@ impl Iam {
         let mut keys = Vec::new();
         loop {
             let (account, after) = (account.map(ToString::to_string), keys.last().cloned());
-            let page = send!(self, Read, list_kms_keys, v1::ListKmsKeysRequest { account, after })?;
+            let page = self
+                .client
+                .metadata()
+                .list_kms_keys(v1::ListKmsKeysRequest { account, after })
+                .await?;
             keys.extend(page.keys);
             if !page.truncated {
                 return Ok(keys.into_iter().map(KmsKey::try_from).collect::<Result<_, _>>()?);
@@ -294,7 +294,12 @@ impl Iam {
     #[boxed]
     pub async fn put_kms_key(&self, key: &KmsKey) -> Result<KmsKey, Error> {
         let (request_id, key) = (self.request_id(), Some(key.clone().into()));
-        Ok(send!(self, Write, put_kms_key, v1::PutKmsKeyRequest { request_id, key })?.try_into()?)
+        Ok(self
+            .client
+            .metadata()
+            .put_kms_key(v1::PutKmsKeyRequest { request_id, key })
+            .await?
+            .try_into()?)
     }
 
     /// Deletes a KMS key that [is unused](KmsKey::is_unused), such as one with a misspelt Vault.
@@ -309,7 +314,7 @@ impl Iam {
             name: name.to_owned(),
         };
         let metadata = &self.client.inner.metadata;
-        call!(metadata, DIRECTORY, Write, IamClient::delete_kms_key, request).await.map(drop)
+        metadata.delete_kms_key(request).await
     }
 
     fn request_id(&self) -> Vec<u8> {

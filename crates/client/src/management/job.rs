@@ -3,14 +3,14 @@
 use crate::{
     Client, Error,
     management::replication::Replications,
-    rpc::metadata::{CallRoute, DIRECTORY, MetadataRpc, call},
+    rpc::metadata::{CallRoute, MetadataRpc},
 };
 use boxed::boxed;
 use model::{
     AccountName, ContainerName, Event, EventId, EventPage, Job, JobId, JobKind, JobStep,
     ReplicationStatus,
 };
-use proto::v1::{self, buckets_client::BucketsClient, list_replications_request::Kind};
+use proto::v1::{self, list_replications_request::Kind};
 use std::sync::Arc;
 
 /// The job API, from [`Client::jobs`]. All calls except [`Jobs::of`] are for gateways and operators.
@@ -48,7 +48,7 @@ impl Jobs {
 
     async fn list_due(&self, only: v1::DocumentKind, limit: u32) -> Result<Vec<Job>, Error> {
         let request = v1::DueJobsRequest { limit, only: only.into() };
-        let jobs = call!(self.metadata, DIRECTORY, Read, BucketsClient::due_jobs, request);
+        let jobs = self.metadata.due_jobs(request);
         Ok(jobs.await?.try_into()?)
     }
 
@@ -66,7 +66,7 @@ impl Jobs {
     #[boxed]
     pub async fn page(&self, after: Option<&Job>) -> Result<Vec<Job>, Error> {
         let request = v1::ListJobsRequest { after: after.cloned().map(Into::into) };
-        let jobs = call!(self.metadata, DIRECTORY, Read, BucketsClient::list_jobs, request);
+        let jobs = self.metadata.list_jobs(request);
         Ok(jobs.await?.try_into()?)
     }
 
@@ -80,7 +80,7 @@ impl Jobs {
         let route = CallRoute::container(account, container);
         let request =
             v1::ShowJobsRequest { account: account.to_string(), container: container.to_string() };
-        let jobs = call!(self.metadata, route, Read, BucketsClient::show_jobs, request);
+        let jobs = self.metadata.show_jobs(route, request);
         Ok(jobs.await?.try_into()?)
     }
 
@@ -99,7 +99,7 @@ impl Jobs {
             step: Some(step.into()),
         };
         let route = CallRoute::container(&job.account, &job.container);
-        let job = call!(self.metadata, route, Write, BucketsClient::record_job, request);
+        let job = self.metadata.record_job(route, request);
         Ok(job.await?.try_into()?)
     }
 
@@ -133,7 +133,7 @@ impl Jobs {
             after: after.map(v1::EventId::from),
         };
         let route = CallRoute::container(account, container);
-        let page = call!(self.metadata, route, Read, BucketsClient::list_events, request);
+        let page = self.metadata.list_events(route, request);
         let page = page.await?;
         let mut events = Vec::new();
         for mut event in page.events {
@@ -170,8 +170,7 @@ impl Jobs {
             events: Vec::new(),
         };
         let route = CallRoute::container(account, container);
-        call!(self.metadata, route, Write, BucketsClient::events_done, request).await?;
-        Ok(())
+        self.metadata.events_done(route, request).await
     }
 
     /// Removes up to 1,000 events from any place in the queue. Idempotent. Needs [`EventPage::is_selective`].
@@ -191,7 +190,6 @@ impl Jobs {
             events: events.into_iter().map(v1::EventId::from).collect(),
         };
         let route = CallRoute::container(account, container);
-        call!(self.metadata, route, Write, BucketsClient::events_done, request).await?;
-        Ok(())
+        self.metadata.events_done(route, request).await
     }
 }

@@ -2,11 +2,7 @@
 
 use crate::{
     Client, Error,
-    rpc::{
-        container_handle::ContainerHandle,
-        context::ClientContext,
-        metadata::{DIRECTORY, MetadataRpc, call},
-    },
+    rpc::{container_handle::ContainerHandle, context::ClientContext, metadata::MetadataRpc},
 };
 use boxed::boxed;
 use futures::TryStreamExt;
@@ -20,8 +16,6 @@ use proto::{
     v1::{
         self,
         list_replications_request::Kind,
-        replicas_client::ReplicasClient,
-        replication_client::ReplicationClient,
         set_replication_request::{Action, Resume},
     },
 };
@@ -32,14 +26,11 @@ const MAX_CONCURRENT_READS: usize = 16;
 
 /// Sends a request about a handle's container, with these further fields.
 macro_rules! replication_call {
-    ($handle:expr, $effect:ident, $client:ident::$method:ident, $request:ident { $($fields:tt)* }) => {{
+    ($handle:expr, $method:ident, $request:ident { $($fields:tt)* }) => {{
         let (metadata, route) = (&$handle.metadata, $handle.route());
         let (account, container) = ($handle.account.to_string(), $handle.container.to_string());
         let request = proto::v1::$request { account, container, $($fields)* };
-        $crate::rpc::metadata::call!(
-            metadata, route, $effect, $client::$method, request
-        )
-        .await
+        metadata.$method(route, request).await
     }};
 }
 pub(crate) use replication_call;
@@ -82,8 +73,7 @@ impl Replications {
             let mut after = None;
             loop {
                 let request = v1::ListReplicationsRequest { kind: kind.into(), after };
-                let page =
-                    call!(metadata, DIRECTORY, Read, ReplicationClient::list_replications, request);
+                let page = metadata.list_replications(request);
                 after = all.add(page.await?)?;
                 if after.is_none() {
                     break;
@@ -182,8 +172,7 @@ impl Replication {
     pub async fn changes(&self, query: &ChangesQuery) -> Result<Vec<Change>, Error> {
         let page = replication_call!(
             self.handle,
-            Read,
-            ReplicationClient::list_changes,
+            list_changes,
             ListChangesRequest {
                 holder: query.holder.map(|holder| holder.0.to_vec()),
                 failed: query.failed,
@@ -207,8 +196,7 @@ impl Replication {
             let (request_id, user) = (self.handle.metadata.request_id(), user.to_string());
             let step = replication_call!(
                 self.handle,
-                Write,
-                ReplicasClient::accept_replica,
+                accept_replica,
                 AcceptReplicaRequest { request_id, user, discard, saved: false }
             )?;
             if step.complete {
@@ -232,8 +220,7 @@ impl Replication {
             let request_id = self.handle.metadata.request_id();
             let step = replication_call!(
                 self.handle,
-                Write,
-                ReplicasClient::promote_replica,
+                promote_replica,
                 PromoteReplicaRequest { request_id, drill }
             )?;
             if step.complete {
@@ -254,13 +241,11 @@ impl Replication {
         step: ReplicationStep,
     ) -> Result<ReplicationStatus, Error> {
         let (request_id, holder) = (self.handle.metadata.request_id(), holder.0.to_vec());
-        let status = replication_call!(
+        replication_call!(
             self.handle,
-            Write,
-            ReplicationClient::record_replication,
+            record_replication,
             RecordReplicationRequest { request_id, holder, step: Some(step.into()) }
-        )?;
-        Ok(status.try_into()?)
+        )
     }
 
     /// For gateways: returns the state of an object in a source or a replica.
@@ -269,8 +254,7 @@ impl Replication {
     pub async fn state_of(&self, object: &ObjectName) -> Result<Option<ReplicationState>, Error> {
         let response = replication_call!(
             self.handle,
-            Read,
-            ReplicationClient::show_replication_state,
+            show_replication_state,
             ShowReplicationStateRequest { object: object.to_string() }
         )?;
         Ok(response.state.map(replication_state_from).transpose()?)
@@ -278,12 +262,7 @@ impl Replication {
 
     async fn show(&self) -> Result<Replications, Error> {
         let mut shown = Replications::default();
-        shown.add(replication_call!(
-            self.handle,
-            Read,
-            ReplicationClient::show_replication,
-            ShowReplicationRequest {}
-        )?)?;
+        shown.add(replication_call!(self.handle, show_replication, ShowReplicationRequest {})?)?;
         Ok(shown)
     }
 
@@ -297,8 +276,7 @@ impl Replication {
             let (request_id, action) = (self.handle.metadata.request_id(), Some(action.clone()));
             let step = replication_call!(
                 self.handle,
-                Write,
-                ReplicationClient::set_replication,
+                set_replication,
                 SetReplicationRequest { request_id, action }
             )?;
             if step.complete {

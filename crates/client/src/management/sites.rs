@@ -3,14 +3,14 @@
 use crate::{
     Error,
     management::replication::{Replication, replication_call},
-    rpc::metadata::{DIRECTORY, MetadataRpc, call},
+    rpc::metadata::MetadataRpc,
 };
 use boxed::boxed;
 use model::{
     AccountNumber, ReplicaStatus, UserName,
     sites::{BucketChange, BucketSite, SiteList},
 };
-use proto::v1::{self, replicas_client::ReplicasClient, sites_client::SitesClient};
+use proto::v1;
 use serde::{Serialize, de::DeserializeOwned};
 
 /// Encodes a record for a request to the service `Sites`.
@@ -31,7 +31,7 @@ pub async fn list_sites(
     account: Option<AccountNumber>,
 ) -> Result<SiteList, Error> {
     let request = v1::ListSitesRequest { account_number: account.map(AccountNumber::get) };
-    decode(call!(metadata, DIRECTORY, Read, SitesClient::list_sites, request).await?)
+    decode(metadata.list_sites(request).await?)
 }
 
 impl Replication {
@@ -45,7 +45,7 @@ impl Replication {
             bucket: self.handle.container.to_string(),
         };
         let route = self.handle.route();
-        call!(metadata, route, Write, SitesClient::unfence, request).await.map(drop)
+        metadata.unfence(route, request).await
     }
 
     /// Like [`Self::promote`], but the source goes on taking writes.
@@ -63,8 +63,7 @@ impl Replication {
             let user = user.to_string();
             let step = replication_call!(
                 self.handle,
-                Write,
-                ReplicasClient::accept_replica,
+                accept_replica,
                 AcceptReplicaRequest { request_id, user, discard: false, saved: true }
             )?;
             if step.complete {
@@ -77,12 +76,7 @@ impl Replication {
     #[doc(hidden)]
     #[boxed]
     pub async fn site(&self) -> Result<BucketSite, Error> {
-        let response = replication_call!(
-            self.handle,
-            Read,
-            SitesClient::show_bucket_site,
-            ShowBucketSiteRequest {}
-        );
+        let response = replication_call!(self.handle, show_bucket_site, ShowBucketSiteRequest {});
         decode(response?)
     }
 
@@ -99,8 +93,7 @@ impl Replication {
             let change = encode(change)?;
             let step = replication_call!(
                 self.handle,
-                Write,
-                SitesClient::set_bucket_site,
+                set_bucket_site,
                 SetBucketSiteRequest { request_id, order, change }
             )?;
             if step.complete {

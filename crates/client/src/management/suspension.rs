@@ -1,12 +1,9 @@
 //! The suspension of accounts. [`Users::set_suspended`](crate::admin::Users::set_suspended) suspends a single user.
 
-use crate::{
-    Client, Error,
-    rpc::metadata::{DIRECTORY, call},
-};
+use crate::{Client, Error};
 use boxed::boxed;
 use model::AccountName;
-use proto::v1::{self, users_client::UsersClient};
+use proto::v1;
 
 impl Client {
     /// Suspends an account, or lifts its suspension. For operators.
@@ -30,8 +27,7 @@ impl Client {
             suspended,
             grants_only: false,
         };
-        call!(metadata, DIRECTORY, Write, UsersClient::set_suspended, request).await?;
-        Ok(())
+        metadata.set_suspended(request).await
     }
 
     /// Lets an account with the name of a deleted one reach other accounts, and so use all that they have granted to
@@ -49,8 +45,7 @@ impl Client {
             suspended: false,
             grants_only: true,
         };
-        call!(metadata, DIRECTORY, Write, UsersClient::set_suspended, request).await?;
-        Ok(())
+        metadata.set_suspended(request).await
     }
 
     /// Lists the suspended accounts, in byte order of their names. For operators and resellers.
@@ -61,9 +56,7 @@ impl Client {
         loop {
             let after = accounts.last().map(ToString::to_string);
             let request = v1::ListSuspendedAccountsRequest { after };
-            let page =
-                call!(metadata, DIRECTORY, Read, UsersClient::list_suspended_accounts, request)
-                    .await?;
+            let page = metadata.list_suspended_accounts(request).await?;
             for account in &page.accounts {
                 accounts.push(account.parse()?);
             }
@@ -77,8 +70,7 @@ impl Client {
     #[boxed]
     pub async fn is_account_suspended(&self, account: &AccountName) -> Result<bool, Error> {
         let request = v1::IsAccountSuspendedRequest { name: account.to_string() };
-        let response =
-            call!(self.inner.metadata, DIRECTORY, Read, UsersClient::is_account_suspended, request);
+        let response = self.inner.metadata.is_account_suspended(request);
         Ok(response.await?.suspended)
     }
 }

@@ -2,17 +2,11 @@
 
 use crate::{
     Client, Error,
-    rpc::{
-        metadata::{DIRECTORY, MetadataRpc, call},
-        session::log_in,
-    },
+    rpc::{metadata::MetadataRpc, session::log_in},
 };
 use boxed::boxed;
 use model::{AccountName, Role, User, UserKey, UserName, iam::Protocol};
-use proto::{
-    convert::role_to,
-    v1::{self, users_client::UsersClient},
-};
+use proto::{convert::role_to, v1};
 use std::{net::IpAddr, sync::Arc};
 
 /// Page size of the user listing.
@@ -64,8 +58,7 @@ impl Users {
             key: key.map(|key| key.reveal().to_owned()),
             create,
         };
-        call!(self.metadata, DIRECTORY, Write, UsersClient::put_user, request).await?;
-        Ok(())
+        self.metadata.put_user(request).await
     }
 
     /// Verifies a user's key, and returns the user with its role. For programs that authenticate users themselves. Any
@@ -116,7 +109,7 @@ impl Users {
     #[boxed]
     pub async fn show(&self, user: &UserName) -> Result<User, Error> {
         let request = v1::UserRequest { name: user.to_string() };
-        let user = call!(self.metadata, DIRECTORY, Read, UsersClient::show_user, request).await?;
+        let user = self.metadata.show_user(request).await?;
         Ok(user.try_into()?)
     }
 
@@ -147,7 +140,7 @@ impl Users {
             after: after.map(ToString::to_string),
             limit,
         };
-        let page = call!(self.metadata, DIRECTORY, Read, UsersClient::list_users, request).await?;
+        let page = self.metadata.list_users(request).await?;
         let has_more = page.truncated && !page.users.is_empty();
         let users = page.users.into_iter().map(User::try_from).collect::<Result<_, _>>()?;
         Ok((users, has_more))
@@ -167,8 +160,7 @@ impl Users {
             suspended,
             grants_only: false,
         };
-        call!(self.metadata, DIRECTORY, Write, UsersClient::set_suspended, request).await?;
-        Ok(())
+        self.metadata.set_suspended(request).await
     }
 
     /// Deletes a user with its access keys and its identity. Its tokens stop working within five seconds.
@@ -178,7 +170,6 @@ impl Users {
             request_id: self.metadata.request_id(),
             name: user.to_string(),
         };
-        call!(self.metadata, DIRECTORY, Write, UsersClient::delete_user, request).await?;
-        Ok(())
+        self.metadata.delete_user(request).await
     }
 }

@@ -4,8 +4,8 @@
 //! reach. Daemons probe all servers in turn. Other clients probe only the servers of a transfer that takes long.
 
 use super::volume_health::VolumeTracker;
+use model::report::{LinkStatus, ProbeFault};
 use parking_lot::Mutex;
-use proto::v1::link_report;
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     sync::Arc,
@@ -54,7 +54,7 @@ enum LinkFault {
     LosesLargePackets,
 }
 
-impl From<LinkFault> for link_report::Fault {
+impl From<LinkFault> for ProbeFault {
     fn from(fault: LinkFault) -> Self {
         match fault {
             LinkFault::Refused => Self::Refused,
@@ -327,15 +327,15 @@ impl LinkTracker {
     }
 
     /// The links that are broken or slow.
-    pub fn faults(&self) -> Vec<link_report::Link> {
+    pub fn faults(&self) -> Vec<LinkStatus> {
         let describe = |(address, link): (&String, &Link)| {
             let (fault, time) = match link.confirmed_fault() {
                 Some(fault) => (fault.into(), link.failing_since?.elapsed()),
-                None if link.is_network_slow => (link_report::Fault::Slow, link.best_round_trip()?),
+                None if link.is_network_slow => (ProbeFault::Slow, link.best_round_trip()?),
                 None => return None,
             };
             let millis = u32::try_from(time.as_millis()).unwrap_or(u32::MAX);
-            Some(link_report::Link { address: address.clone(), fault: fault.into(), millis })
+            Some(LinkStatus { address: address.clone(), fault, millis })
         };
         self.links.lock().iter().filter_map(describe).collect()
     }

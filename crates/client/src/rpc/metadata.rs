@@ -5,6 +5,7 @@
 //! concurrently and the first response wins. A retried mutation keeps its request ID and is applied only once.
 
 mod caller;
+mod calls;
 mod expiry;
 mod failover;
 mod inline_limits;

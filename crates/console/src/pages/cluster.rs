@@ -81,17 +81,17 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         facts.add_text("partition moves", &text);
     }
     let node = |report: MemberReport| {
-        let role = match (report.member.leaving, report.votes) {
+        let role = match (report.leaving, report.votes) {
             (true, _) => "leaving",
             (_, true) => "voter",
             _ => "not a voter yet",
         };
-        let is_this_node = |node: &MemberReport| node.member.id == report.member.id;
+        let is_this_node = |node: &MemberReport| node.id == report.id;
         let set = sets.sets.iter().find(|set| set.nodes.iter().any(is_this_node));
         let set = set.map(|set| format!("set {}, ", set.set)).unwrap_or_default();
         let role = format!("{set}{role}, leads {}", format_count(report.leads.into(), "partition"));
         NodeRow {
-            address: name(&report.member.address),
+            address: name(&report.address),
             role,
             error: report.trouble.as_deref().map(prose),
         }

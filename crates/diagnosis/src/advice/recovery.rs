@@ -66,28 +66,26 @@ pub struct RecoveryProgress {
     pub losses: Losses,
 }
 
-impl UnregisteredServer {
-    /// What is wrong, and what to do.
-    pub fn text(&self) -> String {
-        let address = &self.address;
-        if self.volumes == 0 {
-            return format!(
-                "{address} does not respond, and may have volumes: start it. If it is lost, run `cairn member \
+/// What is wrong, and what to do.
+pub fn unregistered_text(server: &UnregisteredServer) -> String {
+    let address = &server.address;
+    if server.volumes == 0 {
+        return format!(
+            "{address} does not respond, and may have volumes: start it. If it is lost, run `cairn member \
                  remove {address}`, or wait ten minutes if it is no member"
-            );
-        }
-        if self.unopened > 0 {
-            return format!(
-                "{address} cannot open {} that the restored metadata lacks: mount the disks, or \
-                 delete the paths of dead ones from `volumes` and restart it",
-                format_count(self.unopened.into(), "volume")
-            );
-        }
-        format!(
-            "{address} has yet to register {} that the restored metadata lacks",
-            format_count(self.volumes.into(), "volume")
-        )
+        );
     }
+    if server.unopened > 0 {
+        return format!(
+            "{address} cannot open {} that the restored metadata lacks: mount the disks, or \
+                 delete the paths of dead ones from `volumes` and restart it",
+            format_count(server.unopened.into(), "volume")
+        );
+    }
+    format!(
+        "{address} has yet to register {} that the restored metadata lacks",
+        format_count(server.volumes.into(), "volume")
+    )
 }
 
 impl RecoveryProgress {
@@ -191,7 +189,7 @@ impl RecoveryStep {
                 format_count(volumes.len() as u64, "volume")
             ),
             Self::Register { servers } => {
-                let texts = Vec::from_iter(servers.iter().map(UnregisteredServer::text));
+                let texts = Vec::from_iter(servers.iter().map(unregistered_text));
                 format!("wait for all disks: {}", texts.join("; "))
             }
             Self::Search { volumes } => format!("wait for the search of {}", volume_list(volumes)),

@@ -1,6 +1,6 @@
 //! The values that findings about a recovery or an outage carry. `advice` and `outage` have their words.
 
-use model::{NodeId, PartitionId, VolumeId};
+use model::{NodeId, PartitionId, VolumeId, report::UnregisteredServer};
 use serde::Serialize;
 use std::collections::BTreeSet;
 
@@ -67,17 +67,6 @@ pub enum RecoveryStep {
     },
     /// Nothing is left to do.
     Done,
-}
-
-/// A server that has, or may have, volumes which the restored cluster map lacks.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub struct UnregisteredServer {
-    /// Its address.
-    pub address: String,
-    /// The number of those volumes; 0 for a server that does not respond.
-    pub volumes: u32,
-    /// How many of them the server cannot open.
-    pub unopened: u32,
 }
 
 /// A replica set that has no majority.

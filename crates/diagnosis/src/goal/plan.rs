@@ -188,7 +188,7 @@ impl Survey {
                 || fatal_hosts.is_some_and(|hosts| data.margins[usize::from(hosts)] >= 0)
         });
         let kept_bytes = |data: &StoredData| {
-            if self.is_weakened(data, Encoding { method, class }) { data.locked.bytes } else { 0 }
+            if self.is_weakened(data, Encoding { method, class }) { data.locked_bytes } else { 0 }
         };
         let locks_block_drain =
             encoded.clone().any(|data| kept_bytes(data) > 0 && self.needs_volumes(data, &leaving));

@@ -49,8 +49,8 @@ impl SetOutage {
         is_member: impl Fn(NodeId) -> bool,
     ) -> String {
         let voters = nodes.into_iter().filter(|node| node.votes).map(|node| SetNode {
-            address: &node.member.address,
-            is_member: is_member(node.member.id),
+            address: &node.address,
+            is_member: is_member(node.id),
             is_working: !is_silent_member(node.trouble.as_deref()),
         });
         advice_for(voters.collect()).text()
@@ -59,7 +59,7 @@ impl SetOutage {
     /// The set's number, if the report has it.
     pub(crate) fn set_in(&self, report: &SetsReport) -> Option<SetId> {
         let is_this_set = |set: &&SetReport| {
-            set.nodes.iter().any(|node| self.members.contains(&node.member.id))
+            set.nodes.iter().any(|node| self.members.contains(&node.id))
                 && set.partitions.iter().any(|id| self.partitions.contains(id))
         };
         report.sets.iter().find(is_this_set).map(|set| set.set)

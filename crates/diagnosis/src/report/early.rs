@@ -21,7 +21,7 @@ pub const MAX_FINDINGS_PER_ACCOUNT: usize = 3;
 
 pub(super) fn findings(survey: &Survey, records: &Records) -> Vec<Finding> {
     let mut findings = gateways::findings(&survey.nodes);
-    let objects = survey.nodes.iter().map(|node| node.facts.corrupt_small_objects).max();
+    let objects = survey.nodes.iter().map(|node| node.corrupt_small_objects).max();
     if let Some(objects @ 1..) = objects {
         findings.push(Finding::SmallObjectsCorrupt { objects });
     }
@@ -57,5 +57,5 @@ fn within_shares(findings: impl Iterator<Item = Finding>) -> impl Iterator<Item 
 
 /// For how many microseconds the longest-running metadata node has run.
 fn uptime(survey: &Survey) -> u64 {
-    survey.nodes.iter().map(|node| node.facts.uptime_seconds).max().unwrap_or(0) * SECOND
+    survey.nodes.iter().map(|node| node.uptime_seconds).max().unwrap_or(0) * SECOND
 }

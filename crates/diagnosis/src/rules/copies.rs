@@ -3,25 +3,23 @@
 use crate::{CopyStatus, Finding, Survey, Verdict, words::format_count};
 use model::{Liveness, Volume};
 
-impl CopyStatus {
-    /// What the copies and the objects' chunks survive together, unless there is trouble.
-    pub(crate) fn promise(&self, survey: &Survey) -> Option<Finding> {
-        let is_unused =
-            |volume: &&Volume| volume.liveness == Liveness::Up && survey.is_drained_trial(volume);
-        let unused = survey.volumes().filter(is_unused).count() as u32;
-        let lost_too = self.volumes_on_system_disk.saturating_sub(unused);
-        let spare_volumes = survey.volumes_survived() - lost_too as i32;
-        let spare_copies = self.current.saturating_sub(self.needed) as i32;
-        // One disk may then take several volumes with it.
-        let most = if survey.shared_disks().is_empty() { spare_copies } else { 0 };
-        self.trouble.is_none().then(|| Finding::MetadataCopies {
-            off: self.is_off,
-            current: self.current,
-            needed: self.needed,
-            lag_millis: self.lag.as_millis() as u64,
-            further_disks: spare_volumes.min(most),
-        })
-    }
+/// What the copies and the objects' chunks survive together, unless there is trouble.
+pub(crate) fn promise(copies: &CopyStatus, survey: &Survey) -> Option<Finding> {
+    let is_unused =
+        |volume: &&Volume| volume.liveness == Liveness::Up && survey.is_drained_trial(volume);
+    let unused = survey.volumes().filter(is_unused).count() as u32;
+    let lost_too = copies.volumes_on_system_disk.saturating_sub(unused);
+    let spare_volumes = survey.volumes_survived() - lost_too as i32;
+    let spare_copies = copies.current.saturating_sub(copies.needed) as i32;
+    // One disk may then take several volumes with it.
+    let most = if survey.shared_disks().is_empty() { spare_copies } else { 0 };
+    copies.trouble.is_none().then(|| Finding::MetadataCopies {
+        off: copies.is_off,
+        current: copies.current,
+        needed: copies.needed,
+        lag_millis: copies.lag_millis,
+        further_disks: spare_volumes.min(most),
+    })
 }
 
 impl Survey {

@@ -1,10 +1,10 @@
-//! The findings that follow from what daemons report about themselves, in [`NodeFacts`].
+//! The findings that follow from what daemons report about themselves, in [`NodeStatus`].
 
 use crate::{
-    Finding, GatewayWorker, NodeFacts, NodeStatus, ShareStatus, VaultStatus, link_warnings,
-    links::host_name,
+    Finding, NodeStatus, ShareStatus, VaultStatus, gateway_workers, link_warnings,
+    links::{faulty_links, host_name},
 };
-use model::{ClusterMap, Liveness, Volume};
+use model::{ClusterMap, Liveness, Volume, report::SlowSyncs};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A smaller lead of log time is not reported.
@@ -12,28 +12,28 @@ const MIN_LOG_TIME_LEAD_SECONDS: u64 = 60;
 
 /// The findings about links, slow hosts, stalled gateways, overdue locks, lost keys, former members and a rollback.
 pub fn daemon_findings(map: &ClusterMap, nodes: &[NodeStatus]) -> Vec<Finding> {
-    let facts = || nodes.iter().map(|node| &node.facts);
     let responding = Vec::from_iter(nodes.iter().map(|node| node.id));
-    let links = Vec::from_iter(facts().flat_map(|it| &it.links).cloned());
+    let links = Vec::from_iter(nodes.iter().flat_map(faulty_links));
     let mut findings = link_warnings(map, &responding, &links);
     for node in nodes {
-        if let Some((millis, peer_millis)) = node.facts.slow_syncs
+        if let Some(SlowSyncs { millis, peer_millis }) = node.slow_syncs
             && let Some(member) = map.node(node.id)
         {
             let host = host_name(map, &member.address);
             findings.push(Finding::SyncsSlow { host, millis, peer_millis });
         }
     }
-    for gateway in union(nodes, |it| &it.stalled_gateways) {
+    let stalled = nodes.iter().flat_map(|node| &node.gateways).filter(|status| status.stalled);
+    for gateway in BTreeSet::from_iter(stalled.map(|status| status.gateway.clone())) {
         findings.push(Finding::GatewayStalled { gateway });
     }
     for bucket in union(nodes, |it| it.overdue_bucket.as_slice()) {
         findings.push(Finding::ClockOverdue { bucket });
     }
-    for reason in facts().filter_map(|it| it.copies.as_ref()?.trouble.clone()) {
+    for reason in nodes.iter().filter_map(|it| it.copies.as_ref()?.trouble.clone()) {
         findings.push(Finding::MetadataNotCopied { reason });
     }
-    let versions = facts().map(|it| it.versions_without_key).fold(0, u64::saturating_add);
+    let versions = nodes.iter().map(|it| it.versions_without_key).fold(0, u64::saturating_add);
     if versions > 0 {
         findings.push(Finding::KeysLost { versions });
     }
@@ -49,13 +49,12 @@ pub fn daemon_findings(map: &ClusterMap, nodes: &[NodeStatus]) -> Vec<Finding> {
 
 /// The findings that [`daemon_findings`] leaves out, because no verdict on a stop or on speed needs them.
 pub(crate) fn service_findings(map: &ClusterMap, nodes: &[NodeStatus]) -> Vec<Finding> {
-    let facts = || nodes.iter().map(|node| &node.facts);
     let mut findings = Vec::new();
     let volumes = union(nodes, |it| &it.asleep);
     if !volumes.is_empty() {
         findings.push(Finding::DisksAsleep { volumes });
     }
-    for ShareStatus { disks, needed, trouble } in facts().filter_map(|it| it.shares.clone()) {
+    for ShareStatus { disks, needed, trouble } in nodes.iter().filter_map(|it| it.shares.clone()) {
         findings.push(match trouble {
             Some(reason) => Finding::SecretNotShared { reason },
             None => Finding::SecretShares { disks, needed },
@@ -63,18 +62,19 @@ pub(crate) fn service_findings(map: &ClusterMap, nodes: &[NodeStatus]) -> Vec<Fi
     }
     for node in nodes {
         let Some(member) = map.node(node.id) else { continue };
-        if let Some(reason) = node.facts.audit_trouble.clone() {
+        if let Some(reason) = node.audit_trouble.clone() {
             findings.push(Finding::AuditLogFailing { node: member.address.clone(), reason });
         }
-        for reason in node.facts.alert_failures.clone() {
+        for reason in node.alert_failures.clone() {
             findings.push(Finding::AlertsFailing { node: member.address.clone(), reason });
         }
     }
     // A gateway reports to several nodes.
-    let workers = facts().flat_map(|it| &it.gateway_workers).filter(|it| it.trouble.is_some());
+    let workers = nodes.iter().flat_map(|it| &it.gateway_workers).filter(|it| it.trouble.is_some());
     let workers = BTreeMap::from_iter(workers.map(|it| ((&it.gateway, it.worker.name()), it)));
-    findings.extend(workers.into_values().filter_map(GatewayWorker::warning));
-    let vaults = facts().flat_map(|it| &it.vaults).map(|it| ((&it.vault, &it.gateway), it.clone()));
+    findings.extend(workers.into_values().filter_map(gateway_workers::warning));
+    let vaults =
+        nodes.iter().flat_map(|it| &it.vaults).map(|it| ((&it.vault, &it.gateway), it.clone()));
     for status in BTreeMap::from_iter(vaults).into_values() {
         let VaultStatus { vault, gateway, failure, token_seconds } = status;
         if let Some(reason) = failure {
@@ -83,7 +83,7 @@ pub(crate) fn service_findings(map: &ClusterMap, nodes: &[NodeStatus]) -> Vec<Fi
             findings.push(Finding::VaultTokenExpiring { vault, gateway, seconds });
         }
     }
-    let seconds = facts().map(|it| it.log_time_ahead).max().unwrap_or(0) / 1_000_000;
+    let seconds = nodes.iter().map(|it| it.log_time_ahead).max().unwrap_or(0) / 1_000_000;
     if seconds >= MIN_LOG_TIME_LEAD_SECONDS {
         findings.push(Finding::LogTimeAhead { seconds });
     }
@@ -93,7 +93,7 @@ pub(crate) fn service_findings(map: &ClusterMap, nodes: &[NodeStatus]) -> Vec<Fi
 /// The disks of metadata nodes and volumes that are either busy or hung.
 pub fn unresponsive_disks(map: &ClusterMap, nodes: &[NodeStatus]) -> Vec<Finding> {
     let mut findings = Vec::new();
-    let waiting = nodes.iter().filter(|node| node.facts.unresponsive_log);
+    let waiting = nodes.iter().filter(|node| node.unresponsive_log);
     for member in waiting.filter_map(|node| map.node(node.id)) {
         let host = host_name(map, &member.address);
         findings.push(Finding::DiskUnresponsive { host, volume: None });
@@ -107,8 +107,8 @@ pub fn unresponsive_disks(map: &ClusterMap, nodes: &[NodeStatus]) -> Vec<Finding
 }
 
 /// The entries of a list on all nodes, sorted and each once.
-fn union<T: Ord + Clone>(nodes: &[NodeStatus], list: impl Fn(&NodeFacts) -> &[T]) -> Vec<T> {
-    let entries = BTreeSet::from_iter(nodes.iter().flat_map(|node| list(&node.facts)));
+fn union<T: Ord + Clone>(nodes: &[NodeStatus], list: impl Fn(&NodeStatus) -> &[T]) -> Vec<T> {
+    let entries = BTreeSet::from_iter(nodes.iter().flat_map(list));
     entries.into_iter().cloned().collect()
 }
 

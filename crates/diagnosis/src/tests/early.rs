@@ -23,7 +23,7 @@ fn eight_volumes() -> ClusterMap {
 /// The facts of a cluster whose nodes have run for `uptime` seconds.
 fn facts_of(map: &ClusterMap, uptime: u64) -> Facts {
     let mut nodes = nodes();
-    nodes.iter_mut().for_each(|node| node.facts.uptime_seconds = uptime);
+    nodes.iter_mut().for_each(|node| node.uptime_seconds = uptime);
     let problems = problems(map, &reports(&nodes));
     let mut survey = Survey { time: NOW * MICROS, nodes, problems, ..survey(map, map) };
     for report in survey.partitions.values_mut() {
@@ -68,7 +68,12 @@ fn with_certificate(age_seconds: i64, seconds_left: i64) -> Report {
         let dates = CertificateDates { path: "cert.pem".to_owned(), age_seconds, seconds_left };
         let checks = GatewayChecks { certificate: Some(dates), ..Default::default() };
         for node in &mut facts.survey.nodes {
-            node.facts.gateway_checks.insert("gateway:9000".to_owned(), checks.clone());
+            let gateway = "gateway:9000".to_owned();
+            node.gateways.push(model::report::GatewayStatus {
+                gateway,
+                checks: checks.clone(),
+                ..Default::default()
+            });
         }
     })
 }
@@ -169,7 +174,7 @@ fn an_unfinished_upgrade_is_only_a_note() {
 
 #[test]
 fn a_corrupt_small_object_is_critical() {
-    let corrupt = report(0, |facts| facts.survey.nodes[0].facts.corrupt_small_objects = 1);
+    let corrupt = report(0, |facts| facts.survey.nodes[0].corrupt_small_objects = 1);
     assert_eq!((corrupt.state, corrupt.headline().level), (State::Critical, SafetyLevel::Danger));
     assert!(!corrupt.advice.verdict.contains("All objects"));
 }

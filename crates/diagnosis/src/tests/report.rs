@@ -2,10 +2,11 @@
 
 use super::{health::survey, links::servers, nodes, report_of, search, volume};
 use crate::{
-    Facts, FaultyLink, Finding, Kind, LinkFault, List, NodeStatus, Records, RecoveryStep, Report,
-    SafetyLevel, Severity, State, StatusResponse, Survey, VaultStatus, VolumeName, problem_lines,
-    problems, stall_trouble, words::format_silent_node,
+    Facts, Finding, Kind, List, NodeStatus, Records, RecoveryStep, Report, SafetyLevel, Severity,
+    State, StatusResponse, Survey, VaultStatus, VolumeName, problem_lines, problems, stall_trouble,
+    words::format_silent_node,
 };
+use model::report::{GatewayStatus, LinkReport, LinkStatus, ProbeFault};
 use model::{Administrative, ClusterMap, Liveness, PartitionId, Volume, VolumeId};
 use serde_json::{json, to_value};
 
@@ -55,13 +56,14 @@ fn kill_third_host(scene: &mut Scene) {
 
 fn break_link(scene: &mut Scene) {
     let [from, to] = [0, 1].map(|node| scene.map.nodes[node].address.clone());
-    scene.nodes[0].facts.links.push(FaultyLink { from, to, fault: LinkFault::Broken });
+    let links = vec![LinkStatus { address: to, fault: ProbeFault::Silent, millis: 0 }];
+    scene.nodes[0].links.push(LinkReport { daemon: from, links, processors_exhausted: false });
     scene.nodes[0].unheard.push(VolumeId(3));
 }
 
 fn seal_vault(scene: &mut Scene) {
     let vault = VaultStatus { failure: Some("is sealed".into()), ..VaultStatus::default() };
-    scene.nodes.iter_mut().for_each(|node| node.facts.vaults = vec![vault.clone()]);
+    scene.nodes.iter_mut().for_each(|node| node.vaults = vec![vault.clone()]);
 }
 
 const FAULTS: &[fn(&mut Scene)] = &[
@@ -85,13 +87,20 @@ const FAULTS: &[fn(&mut Scene)] = &[
     |scene| scene.nodes[1].trouble = stall_trouble(&[PartitionId(1)]),
     |scene| scene.nodes[1].disk.as_mut().unwrap().low = true,
     |scene| scene.nodes[1].left_out.push("no volume is at /disks/x".into()),
-    |scene| scene.nodes[1].facts.stalled_gateways.push("node2:9000".into()),
-    |scene| scene.nodes[1].facts.overdue_bucket = Some("acme/photos".into()),
-    |scene| scene.nodes[1].facts.versions_without_key = 2,
-    |scene| scene.nodes[1].facts.newer_volumes.push(VolumeId(1)),
-    |scene| scene.nodes[1].facts.asleep.push(VolumeId(4)),
-    |scene| scene.nodes[1].facts.log_time_ahead = 3_600_000_000,
-    |scene| scene.nodes[1].facts.audit_trouble = Some("the disk is full".into()),
+    |scene| {
+        let gateway = "node2:9000".into();
+        scene.nodes[1].gateways.push(GatewayStatus {
+            gateway,
+            stalled: true,
+            ..Default::default()
+        });
+    },
+    |scene| scene.nodes[1].overdue_bucket = Some("acme/photos".into()),
+    |scene| scene.nodes[1].versions_without_key = 2,
+    |scene| scene.nodes[1].newer_volumes.push(VolumeId(1)),
+    |scene| scene.nodes[1].asleep.push(VolumeId(4)),
+    |scene| scene.nodes[1].log_time_ahead = 3_600_000_000,
+    |scene| scene.nodes[1].audit_trouble = Some("the disk is full".into()),
     |scene| scene.records.unread.push("replication"),
     |scene| scene.lacks_majority = true,
 ];

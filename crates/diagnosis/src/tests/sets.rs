@@ -3,8 +3,8 @@
 use super::{kinds, map, nodes, volume};
 use crate::{Finding, GoalRequest, Kind, NodeStatus, Objection, Survey};
 use model::{
-    Failures, Member, MemberReport, MoveReport, Node, NodeId, PartitionId, Policy, SetId,
-    SetReport, SetsReport, Volume,
+    Failures, MemberReport, MoveReport, Node, NodeId, PartitionId, Policy, SetId, SetReport,
+    SetsReport, Volume,
 };
 use std::sync::Arc;
 
@@ -42,15 +42,22 @@ pub(super) fn survey(count: u64, voters: [&[u64]; 3], silent: &[u64]) -> Survey 
 }
 
 pub(super) fn report(sets: &[&[u64]]) -> SetsReport {
-    let node = |id: &u64| {
-        let member = Member { id: NodeId(*id), address: address(*id), leaving: false };
-        MemberReport { member, votes: true, copied: 0, leads: 0, trouble: None }
+    let node = |id: &u64| MemberReport {
+        id: NodeId(*id),
+        address: address(*id),
+        leaving: false,
+        votes: true,
+        copied: 0,
+        leads: 0,
+        trouble: None,
     };
     let mut report = SetsReport::default();
     for (number, ids) in (0..).zip(sets) {
-        let mut set = SetReport::default();
-        set.set = SetId(number);
-        set.nodes = ids.iter().map(node).collect();
+        let set = SetReport {
+            set: SetId(number),
+            nodes: ids.iter().map(node).collect(),
+            ..Default::default()
+        };
         report.sets.push(set);
     }
     report
@@ -183,8 +190,7 @@ fn warnings_name_full_busy_and_incomplete_sets_and_stuck_moves() {
 
     sets.sets[0].apply_permille = 0;
     sets.sets[1].nodes.iter_mut().for_each(|node| node.votes = false);
-    let mut stuck = MoveReport::default();
-    stuck.waits_for = Some("a node".to_owned());
+    let stuck = MoveReport { waits_for: Some("a node".to_owned()), ..Default::default() };
     sets.moves = vec![stuck; 2];
     assert_eq!(kinds(&sets), ["set_needed", "set_incomplete", "move_stuck"]);
 }

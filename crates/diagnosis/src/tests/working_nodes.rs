@@ -34,7 +34,9 @@ fn assert_only_node2_may_stop(survey: &Survey, warnings: &[Finding], fault: &str
 fn no_stop_counts_on_a_node_with_a_fault() {
     let healthy = survey_with(|_| ());
     assert!(healthy.keeps_majority_without_any_host(&[]));
-    let syncing = survey_with(|node| node.facts.slow_syncs = Some((500, 5)));
+    let syncing = survey_with(|node| {
+        node.slow_syncs = Some(model::report::SlowSyncs { millis: 500, peer_millis: 5 })
+    });
     let slow = daemon_findings(&syncing.map, &syncing.nodes);
     assert_only_node2_may_stop(&healthy, &slow, &slow[0].note().text);
 
@@ -52,8 +54,8 @@ fn no_stop_counts_on_a_node_with_a_fault() {
 #[test]
 fn no_stop_counts_on_a_disk_that_may_be_hung() {
     let survey = survey_with(|node| {
-        node.facts.unresponsive_log = true;
-        node.facts.unresponsive_volumes.push(model::VolumeId(3));
+        node.unresponsive_log = true;
+        node.unresponsive_volumes.push(model::VolumeId(3));
     });
     let warnings = unresponsive_disks(&survey.map, &survey.nodes);
     assert_eq!(warnings.len(), 2);

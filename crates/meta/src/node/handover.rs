@@ -11,9 +11,12 @@ use super::{
 };
 use crate::consensus::partition::Partition;
 use futures::future::join_all;
-use model::PartitionId;
+use model::{
+    PartitionId,
+    report::{LinkReport, NodeStatus, ProbeFault},
+};
 use openraft::{Instant, async_runtime::WatchReceiver};
-use proto::v1::{GetStatusRequest, LinkReport, NodeStatus, link_report::Fault};
+use proto::v1::GetStatusRequest;
 use std::{cmp::Reverse, ops::Range, time::Duration};
 use tokio::time::timeout;
 
@@ -123,7 +126,7 @@ impl Node {
         let Ok(Ok(response)) = timeout(PROBE_TIMEOUT + RESPONSE_MARGIN, status).await else {
             return None;
         };
-        Some(response.into_inner())
+        response.into_inner().try_into().ok()
     }
 
     /// Whether another node offers to lead, and reaches every server that this node reaches.
@@ -257,7 +260,7 @@ fn has_newly_silent_follower(partition: &Partition) -> bool {
 /// Whether `other` reaches a server that is silent for `own`, and every server that `own` reaches. A link that loses
 /// only large probes does not count as silent: it may just be busy with chunks, so the daemons' reports decide.
 fn reaches_more(other: &LinkReport, own: &LinkReport) -> bool {
-    let mut silent = own.links.iter().filter(|link| link.fault() == Fault::Silent);
+    let mut silent = own.links.iter().filter(|link| link.fault == ProbeFault::Silent);
     silent.any(|link| !has_failed(other, &link.address)) && reaches_as_much(other, own)
 }
 

@@ -5,8 +5,9 @@
 //!
 //! A node's *lag* is how late its timers fire, for lack of processor time.
 
+use model::report::SlowSyncs;
 use parking_lot::Mutex;
-use proto::v1::{NodeLoad, node_status::SlowSyncs};
+use proto::v1::NodeLoad;
 use std::{
     collections::{BTreeMap, VecDeque},
     time::Duration,

@@ -6,7 +6,7 @@
 pub(crate) mod auth;
 mod bulk_commands;
 mod calls;
-mod cluster;
+pub(crate) mod cluster;
 mod containers;
 mod expiry;
 mod iam;

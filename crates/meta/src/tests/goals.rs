@@ -52,7 +52,7 @@ impl GoalFixture {
             class: None,
             make_default: true,
         };
-        Ok(self.inner.services.set_goal(request).await.map(drop)?)
+        Ok(crate::upkeep::handlers::set_goal(&self.inner.services, request).await.map(drop)?)
     }
 
     /// Prepares an upload, and returns its commit. No chunks are written.

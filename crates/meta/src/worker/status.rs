@@ -4,10 +4,6 @@
 //! status counts how many of them are `left` in the queue, and says whether the unread rest of the queue may hold
 //! `more`.
 
-mod message;
-
-pub(crate) use message::{copies_to_proto, status_to_proto};
-
 use super::PartitionLeader;
 use crate::{
     consensus::partition::Partition,
@@ -16,11 +12,10 @@ use crate::{
 };
 use boxed::boxed;
 use diagnosis::{
-    DiskStatus, Finding, NodeStatus, RepairStatus, ReplicaStatus, SearchStatus, StatusResponse,
-    WaitingStatus,
+    DiskStatus, Finding, NodeStatus, PolicyUse, RepairStatus, ReplicaStatus, SearchStatus,
+    StatusResponse, WaitingStatus,
 };
 use model::{ClusterMap, Error, Liveness, NodeId, PartitionId, PartitionTable, PolicyName, level};
-use proto::v1;
 use state::read::{self, VolumeScan};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -81,7 +76,7 @@ impl Node {
                 .or_else(|| self.stall())
                 .or_else(listing_stall),
             recovering: self.directory().recovery().is_some(),
-            facts: Default::default(),
+            ..Default::default()
         })
     }
 
@@ -122,6 +117,7 @@ impl Node {
             searches: self
                 .with_examinations(partition, self.search_statuses(partition, max_repairs)?)?,
             level: summary.feature_level,
+            stalled: partition.is_stalled(),
             policies: self.policies_in_use(partition)?,
             waiting: self.unpacked_status(partition, &summary.small)?,
         })
@@ -162,16 +158,12 @@ impl Node {
     }
 
     /// Some buckets of each policy in the partitions that this node leads, as of the last status.
-    pub(crate) fn policy_uses(&self) -> Vec<v1::PolicyUse> {
+    pub(crate) fn policy_uses(&self) -> Vec<PolicyUse> {
         let goals = self.registry.goals().unwrap_or_default();
         let led = self.partitions.values().filter(|partition| partition.is_leader());
         let uses = led.flat_map(|partition| self.policies.examples(partition.id()));
-        uses.map(|found| v1::PolicyUse {
-            policy: goals.resolve(&found.policy).to_string(),
-            account: found.account.to_string(),
-            container: found.bucket.to_string(),
-        })
-        .collect()
+        uses.map(|found| PolicyUse { policy: goals.resolve(&found.policy).clone(), ..found })
+            .collect()
     }
 
     fn repair_status(&self, partition: &Partition) -> RepairStatus {

@@ -26,6 +26,7 @@ impl Node {
     pub fn worker_report(&self) -> Result<Upkeep, Error> {
         Ok(Upkeep {
             time: self.time(),
+            waking: self.registry.map().is_ok_and(|map| self.registry.sleep.is_waking(&map)),
             settings: (*self.registry.settings()).clone(),
             workers: self.with_backups(self.workers.reports())?,
             partitions: self

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 
 /// A named series of wrapping keys. Once it can have data, it cannot be deleted, because that would destroy data.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct KmsKey {
     /// The account that may use the key.
     pub account: AccountName,

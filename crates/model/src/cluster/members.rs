@@ -1,6 +1,6 @@
 //! The desired membership of the metadata nodes, and the rules for changing it.
 
-use crate::{Error, ErrorKind, NodeId, SetId, Subject};
+use crate::{Error, ErrorKind, MembersReport, NodeId, SetId, Subject};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -166,40 +166,13 @@ fn conflict(message: String) -> Error {
     Error::new(ErrorKind::Conflict, Subject::Node, message)
 }
 
-/// The membership, as the leader of the directory partition sees it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct MembersReport {
-    /// Every node.
-    pub nodes: Vec<MemberReport>,
-    /// The number of Raft groups: the directory partition and the data partitions.
-    pub groups: u32,
-    /// The number of groups whose voters already match the target voter set.
-    pub changed: u32,
-}
-
 impl MembersReport {
     /// The nodes that respond and have caught up in every group.
     pub fn ready(&self) -> BTreeSet<NodeId> {
         let ready =
             self.nodes.iter().filter(|node| node.trouble.is_none() && node.copied == self.groups);
-        ready.map(|node| node.member.id).collect()
+        ready.map(|node| node.id).collect()
     }
-}
-
-/// One node of a [`MembersReport`].
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct MemberReport {
-    /// The node.
-    #[serde(flatten)]
-    pub member: Member,
-    /// Whether it is in the target voter set.
-    pub votes: bool,
-    /// The number of groups in which the node has caught up.
-    pub copied: u32,
-    /// The number of groups that the node leads.
-    pub leads: u32,
-    /// The error that prevents the node from serving, if any.
-    pub trouble: Option<String>,
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 //!
 //! Log entries and records contain [`SetChange`], [`Assignment`] and [`MoveSettings`], so their encoding is permanent.
 
-use crate::{MemberReport, Members, NodeId, PartitionId, SetId};
+use crate::{Members, MoveReport, NodeId, PartitionId, SetId, SetReport};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -180,53 +180,8 @@ pub enum SetChange {
     Settings(MoveSettings),
 }
 
-/// One set of a [`SetsReport`].
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub struct SetReport {
-    /// The set's number.
-    pub set: SetId,
-    /// Whether all partitions are to move to other sets.
-    pub draining: bool,
-    /// Voters and learners.
-    pub nodes: Vec<MemberReport>,
-    /// The number of Raft groups that the set's nodes must have.
-    pub groups: u32,
-    /// The number of those groups whose voters already match the target voter set.
-    pub changed: u32,
-    /// The data partitions whose home is this set.
-    pub partitions: Vec<PartitionId>,
-    /// The size of their state on one node.
-    pub bytes: u64,
-    /// The usable bytes on the fullest node, if known.
-    pub free: Option<u64>,
-    /// The share of its time that the busiest node spends applying commands.
-    pub apply_permille: u32,
-}
-
-/// A running or planned move of a [`SetsReport`].
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub struct MoveReport {
-    /// The partition that moves.
-    pub partition: PartitionId,
-    /// The source.
-    pub from: SetId,
-    /// The target.
-    pub to: SetId,
-    /// `None` if the move is only planned.
-    pub stage: Option<MoveStage>,
-    /// The size of the partition's state.
-    pub bytes: u64,
-    /// The bytes that the target has received.
-    pub copied: u64,
-    /// Why the move cannot continue.
-    pub waits_for: Option<String>,
-}
-
 /// The replica sets, as the leader of the directory partition sees them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct SetsReport {
     /// Every set, by number.
     pub sets: Vec<SetReport>,

@@ -13,7 +13,6 @@ pub const HEALING_SESSION: JobId = JobId([0; JobId::LEN]);
 
 /// The identity of a source or a target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Peer {
     /// Identifies the container. One that is deleted and created again gets another value.
     pub container: Hash,
@@ -70,7 +69,6 @@ pub struct Checkpoints {
 
 /// The state of a replica. Times are in microseconds since 1970.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct ReplicaStatus {
     /// The account.
     pub account: AccountName,

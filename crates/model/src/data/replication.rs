@@ -4,7 +4,7 @@
 //! status, so add variants only at the end, and give them a feature level.
 
 use crate::{
-    AccountName, BlobId, Checkpoints, ContainerLock, ContainerName, JobId, ObjectName, Peer,
+    AccountName, BlobId, Checkpoints, ContainerName, JobId, ObjectName, Peer, ReplicationStatus,
     Superseded, Version, VersionPosition, Versioning,
 };
 use serde::{Deserialize, Serialize};
@@ -14,7 +14,6 @@ pub const MAX_STEP_NAMES: usize = 100;
 
 /// Where a container is replicated to.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ReplicationRule {
     /// The name of a remote in the gateways' settings; 1 to 256 bytes.
     pub remote: String,
@@ -136,7 +135,6 @@ impl FailureReason {
 
 /// The last failure of a name or a job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ReplicationFailure {
     /// The reason.
     pub reason: FailureReason,
@@ -158,7 +156,6 @@ impl ReplicationFailure {
 
 /// A name in the queue.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Change {
     /// The object's name.
     pub name: ObjectName,
@@ -221,7 +218,6 @@ pub struct ChangeOutcome {
 
 /// A comparison of a whole container with its target.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Comparison {
     /// Later comparisons have higher numbers.
     pub number: u64,
@@ -257,7 +253,6 @@ pub struct LostCursor {
 
 /// What a [`Comparison`] has checked beyond metadata. Gateways of release 0.3 check nothing more.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct DataCheck {
     /// The comparison's number.
     pub number: u64,
@@ -355,81 +350,6 @@ pub enum ReplicationStep {
     },
 }
 
-/// The state of a container's replication.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub struct ReplicationStatus {
-    /// The account.
-    pub account: AccountName,
-    /// The container.
-    pub container: ContainerName,
-    /// The rule.
-    pub rule: ReplicationRule,
-    /// Increases with each change of the rule.
-    pub revision: u64,
-    /// When the rule was last changed.
-    pub started: u64,
-    /// When this status was read, by the node's clock, but not before log time. Log time stays ahead after a clock was
-    /// set back. All times of the status are then ahead too, except `complete_up_to` and the dates.
-    pub time: u64,
-    /// The date at `time`.
-    pub date: u64,
-    /// The date at `connected`, unless the clock has gone back behind it since.
-    pub connected_date: Option<u64>,
-    /// The date at which `compared` ended, unless the clock has gone back behind it since.
-    pub compared_date: Option<u64>,
-    /// The container's identity as a source.
-    pub identity: Peer,
-    /// The container's versioning. A change ends the lease.
-    pub versioning: Versioning,
-    /// The container's object lock. A change ends the lease.
-    pub lock: Option<ContainerLock>,
-    /// Whether the job was resumed with `discard`, and no comparison has ended since.
-    pub discard: bool,
-    /// The mode, once a gateway has reached the target.
-    pub mode: Option<ReplicationMode>,
-    /// The target's identity, once a gateway has reached it.
-    pub peer: Option<Peer>,
-    /// When a gateway last connected to the target. This is the last [checkpoint](Checkpoints). `None` while a changed
-    /// rule or setting awaits a new connection.
-    pub connected: Option<u64>,
-    /// When the job last connected, settled names or compared a range.
-    pub confirmed: u64,
-    /// Why the last turn of the job failed.
-    pub error: Option<ReplicationFailure>,
-    /// Why the job waits for an operator.
-    pub paused: Option<PauseReason>,
-    /// Whether an operator has paused the worker `replication`, and with it all jobs.
-    pub worker_paused: bool,
-    /// The gateway that holds the lease, until the job is due again.
-    pub holder: Option<JobId>,
-    /// From when the job can be leased. `None` while it is paused.
-    pub due: Option<u64>,
-    /// Queued names that have not failed.
-    pub queued: u64,
-    /// Queued names that have failed.
-    pub failed: u64,
-    /// Since when the target lacks something: the oldest [`Change::since`], or the start of an initial comparison.
-    pub behind_since: Option<u64>,
-    /// The target has every change up to and including this time, which does not advance while the job has an error.
-    /// `None` while the job is paused, and until the initial comparison has ended and all differences are repaired.
-    /// Also `None` while that time is one of a clock that was set back since.
-    pub complete_up_to: Option<u64>,
-    /// The running comparison.
-    pub comparison: Option<Comparison>,
-    /// The last comparison that ended. An initial comparison removes it.
-    pub compared: Option<Comparison>,
-    /// What the last comparison that went beyond metadata has checked.
-    pub data_check: Option<DataCheck>,
-    /// Whether the container takes no writes, because its target has replaced it.
-    pub fenced: bool,
-    /// The settings that the replica could not take over.
-    pub warnings: Vec<String>,
-    /// The data that queued names have lost.
-    #[serde(skip)]
-    pub superseded: Superseded,
-}
-
 impl ReplicationStatus {
     /// Creates a status whose other fields are empty.
     pub fn new(account: AccountName, container: ContainerName, rule: ReplicationRule) -> Self {
@@ -465,8 +385,14 @@ impl ReplicationStatus {
             data_check: None,
             fenced: false,
             warnings: Vec::new(),
-            superseded: Superseded::default(),
+            superseded_count: 0,
+            superseded_latest: Vec::new(),
         }
+    }
+
+    /// The data that queued names have lost.
+    pub fn superseded(&self) -> Superseded {
+        Superseded { count: self.superseded_count, latest: self.superseded_latest.clone() }
     }
 
     /// How long the target has lacked something, in microseconds.

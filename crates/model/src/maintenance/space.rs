@@ -1,28 +1,11 @@
 //! The sizes of buckets and accounts, and the sum that leads from them to the bytes on the disks.
 
-use crate::{AccountName, Container, ContainerName, Quota, VolumeId};
+use crate::{AccountName, AccountUsage, BucketUsage, Container, Quota, Sizes, SpaceMeasurement};
 use serde::Serialize;
 use std::ops::AddAssign;
 
 /// The most accounts, and the most buckets, that a [`UsageReport`] lists.
 pub const MAX_USAGE_ROWS: u32 = 10_000;
-
-/// What clients have stored, without redundancy. Sums saturate.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[non_exhaustive]
-pub struct Sizes {
-    /// The number of objects that have a current version.
-    pub current_objects: u64,
-    /// Bytes of the current versions.
-    pub current_bytes: u64,
-    /// The number of all other versions, without delete markers.
-    pub old_versions: u64,
-    /// Bytes of those versions.
-    pub old_bytes: u64,
-    /// Bytes of the parts of incomplete multipart uploads.
-    pub upload_bytes: u64,
-}
 
 impl Sizes {
     /// The sizes according to a container's counters.
@@ -61,29 +44,7 @@ impl AddAssign for Sizes {
     }
 }
 
-/// The sizes and the quota of a bucket.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[non_exhaustive]
-pub struct BucketUsage {
-    /// The account that owns the bucket.
-    pub account: AccountName,
-    /// The bucket's name.
-    pub bucket: ContainerName,
-    /// What the bucket holds.
-    pub sizes: Sizes,
-    /// The limit on the total bytes.
-    pub quota_bytes: Option<u64>,
-    /// The limit on the current objects.
-    pub quota_objects: Option<u64>,
-}
-
 impl BucketUsage {
-    /// An empty bucket without a quota.
-    pub fn new(account: AccountName, bucket: ContainerName) -> Self {
-        Self { account, bucket, sizes: Sizes::default(), quota_bytes: None, quota_objects: None }
-    }
-
     /// The usage of a container.
     pub fn of(container: &Container) -> Self {
         Self {
@@ -94,23 +55,6 @@ impl BucketUsage {
             quota_objects: container.limits().and_then(|quota| finite(quota.0.objects)),
         }
     }
-}
-
-/// The sizes and the quota of an account.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[non_exhaustive]
-pub struct AccountUsage {
-    /// The account's name.
-    pub account: AccountName,
-    /// The number of its buckets.
-    pub buckets: u64,
-    /// What those buckets hold.
-    pub sizes: Sizes,
-    /// The limit on the total bytes.
-    pub quota_bytes: Option<u64>,
-    /// The limit on the current objects.
-    pub quota_objects: Option<u64>,
 }
 
 impl AccountUsage {
@@ -137,113 +81,8 @@ fn finite(limit: u64) -> Option<u64> {
     (limit != u64::MAX).then_some(limit)
 }
 
-/// The largest accounts and buckets of a cluster, or the largest buckets of one account.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[non_exhaustive]
-pub struct UsageReport {
-    /// The sum of all buckets, listed or not.
-    pub total: Sizes,
-    /// The number of accounts, listed or not. A cluster's report omits accounts without buckets.
-    pub account_count: u64,
-    /// The number of buckets, listed or not.
-    pub bucket_count: u64,
-    /// Largest first, then by name.
-    pub accounts: Vec<AccountUsage>,
-    /// Largest first, then by the names of account and bucket.
-    pub buckets: Vec<BucketUsage>,
-}
-
-/// The space on a cluster's volumes.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub struct SpaceReport {
-    /// The time of the report, in microseconds since 1970.
-    pub time: u64,
-    /// The capacity of the volumes that are not out.
-    pub capacity: u64,
-    /// The free bytes of those volumes.
-    pub free: u64,
-    /// `None` with less than ten minutes of history.
-    pub forecast: Option<SpaceForecast>,
-    /// Whether a measurement is running.
-    pub measuring: bool,
-    /// The chunk files that the running measurement has seen.
-    pub measured_files: u64,
-    /// Whether a measurement may wake sleeping disks.
-    pub disks_may_sleep: bool,
-    /// Why the last attempt to measure failed. A new request clears the failure.
-    pub failure: Option<String>,
-    /// The last measurement. A restart or a new leader loses it.
-    pub measurement: Option<SpaceMeasurement>,
-}
-
-/// When the volumes of the default policy will be full at the recent rate.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub struct SpaceForecast {
-    /// The time over which the rate was observed.
-    pub observed_seconds: u64,
-    /// The growth of the used space on the disks.
-    pub bytes_per_day: i64,
-    /// The free space on the disks that uploads can still fill.
-    pub writable_bytes: u64,
-    /// `None` if the store is not growing, and 0 if the store is full.
-    pub full_in_seconds: Option<u64>,
-}
-
-/// The bytes that lead from the sizes of the objects to the space on the disks. [`Self::terms`] has their signs.
-///
-/// [`Self::sum`] starts from the counters of the buckets, and `on_disks` comes from the files alone. Their difference
-/// is never a term.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub struct SpaceMeasurement {
-    /// When the measurement began, in microseconds since 1970.
-    pub began: u64,
-    /// When the measurement ended, in microseconds since 1970.
-    pub ended: u64,
-    /// The sum of all buckets.
-    pub sizes: Sizes,
-    /// Headers and tags of encrypted versions.
-    pub encryption: u64,
-    /// Versions that keep their size, although their data was discarded.
-    pub discarded: u64,
-    /// Small objects whose data is still in the metadata.
-    pub inline: u64,
-    /// Deleted objects and indexes in packs.
-    pub pack_unused: u64,
-    /// Parity, further copies and the padding of stripes.
-    pub redundancy: u64,
-    /// Chunks that have no volume, and wait for repair.
-    pub missing: u64,
-    /// Chunks on remote volumes.
-    pub remote: u64,
-    /// Chunks on volumes that are down or out, or did not respond.
-    pub unmeasured: u64,
-    /// Checksums and footers in chunk files.
-    pub checksums: u64,
-    /// The blocks of the chunk files less their lengths. Negative where a file system compresses.
-    pub rounding: i64,
-    /// Chunks that wait for deletion.
-    pub deletions: u64,
-    /// Chunks that the metadata does not know: those of running writes, and garbage.
-    pub unreferenced: u64,
-    /// Garbage in the trash of the volumes.
-    pub trash: u64,
-    /// What hard links between chunk files save.
-    pub shared: u64,
-    /// The volumes' indexes, directories and temporary files.
-    pub volume_files: u64,
-    /// The blocks of all of Cairn's files on the measured volumes, as `du` counts them.
-    pub on_disks: u64,
-    /// The volumes that are down or out, or did not respond.
-    pub unmeasured_volumes: Vec<VolumeId>,
-}
-
 /// One line of the sum of a [`SpaceMeasurement`].
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct SpaceTerm {
     /// A stable name for programs.
     pub name: &'static str,

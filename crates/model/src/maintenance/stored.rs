@@ -1,6 +1,6 @@
 //! The census's sums of stored data, and their comparison with a redundancy goal.
 
-use crate::{Class, Failures, Goal, Method, PolicyName};
+use crate::{Class, Failures, Goal, Method, StoredData};
 use serde::Serialize;
 
 /// The number of further volumes that can be lost, by the number of lost hosts. The lost hosts are those with the most
@@ -56,29 +56,6 @@ impl std::ops::AddAssign for LockedData {
     }
 }
 
-/// The sums of all data that is stored alike.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct StoredData {
-    /// The policy name that the data was written under.
-    pub policy: PolicyName,
-    /// The method; `None` for inline data.
-    pub method: Option<Method>,
-    /// The class of the volumes.
-    pub class: Option<Class>,
-    /// The role.
-    pub kind: DataKind,
-    /// The margins of each extent's weakest metachunk, without lost and unavailable chunks. Zeros for inline data.
-    pub margins: HostMargins,
-    /// The number of versions.
-    pub objects: u64,
-    /// Bytes of objects.
-    pub bytes: u64,
-    /// Bytes of fragments in all chunks.
-    pub stored_bytes: u64,
-    /// The locked versions among them.
-    pub locked: LockedData,
-}
-
 /// How far the stored data is from a goal. Bytes are those of objects, unless they are called stored.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 pub struct GoalCount {
@@ -124,8 +101,10 @@ impl GoalCount {
         for data in data.into_iter().filter(|data| goal.covers(&data.policy)) {
             match data.kind {
                 DataKind::Upload => count.upload_bytes += data.bytes,
-                _ if data.locked.bytes > 0 && weakens(data) => {
-                    count.add(data, data.locked, goal.failures, method, class);
+                _ if data.locked_bytes > 0 && weakens(data) => {
+                    let kept =
+                        LockedData { objects: data.locked_objects, bytes: data.locked_bytes };
+                    count.add(data, kept, goal.failures, method, class);
                 }
                 _ => count.add(data, LockedData::default(), goal.failures, method, class),
             }
@@ -189,7 +168,8 @@ mod tests {
             objects: 1,
             bytes,
             stored_bytes,
-            locked: LockedData { objects: 1, bytes: bytes / 3 },
+            locked_objects: 1,
+            locked_bytes: bytes / 3,
         };
         let stored = [
             data("OLD", Some(old), DataKind::Plain, -1, 3000, 9000),

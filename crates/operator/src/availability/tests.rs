@@ -1,6 +1,8 @@
 use super::*;
-use model::{ClusterId, Node, PartitionTable};
-use v1::node_status::{Disk, Replica};
+use model::{
+    ClusterId, Node, NodeId, PartitionTable,
+    report::{DiskStatus, LinkStatus, ProbeFault, ReplicaStatus},
+};
 
 /// Nodes 1 to 3 hold the directory and partition 1, and nodes 4 to 6 hold partition 2.
 fn two_sets() -> ClusterMap {
@@ -20,16 +22,19 @@ fn two_sets() -> ClusterMap {
 }
 
 /// The statuses of the first nodes. Nodes 1 and 4 lead.
-fn statuses(count: u64) -> Vec<v1::NodeStatus> {
-    let leader =
-        |partition| Replica { partition, state: "leader".to_owned(), ..Default::default() };
+fn statuses(count: u64) -> Vec<NodeStatus> {
+    let leader = |partition| ReplicaStatus {
+        partition: PartitionId(partition),
+        state: "leader".to_owned(),
+        ..Default::default()
+    };
     let status = |id| {
         let replicas = match id {
             1 => vec![leader(0), leader(1)],
             4 => vec![leader(2)],
             _ => Vec::new(),
         };
-        v1::NodeStatus { id, replicas, ..Default::default() }
+        NodeStatus { id: NodeId(id), replicas, ..Default::default() }
     };
     (1..=count).map(status).collect()
 }
@@ -41,10 +46,10 @@ fn each_partition_needs_a_working_leader_and_a_majority() {
     assert_eq!(availability(&map, &statuses(4)), Availability::Down, "its leader is alone");
     let mut nodes = statuses(5);
     assert_eq!(availability(&map, &nodes), Availability::Full);
-    nodes[4].disk = Some(Disk { hangs: true, ..Default::default() });
+    nodes[4].disk = Some(DiskStatus { hangs: true, ..Default::default() });
     assert_eq!(availability(&map, &nodes), Availability::ReadOnly);
     nodes[4].disk = None;
-    nodes[3].disk = Some(Disk { low: true, ..Default::default() });
+    nodes[3].disk = Some(DiskStatus { low: true, ..Default::default() });
     assert_eq!(availability(&map, &nodes), Availability::ReadOnly);
     nodes[3].replicas[0].stalled = true;
     assert_eq!(availability(&map, &nodes), Availability::Down);
@@ -53,9 +58,8 @@ fn each_partition_needs_a_working_leader_and_a_majority() {
 #[test]
 fn a_shared_fault_is_no_gateways_own() {
     for (fault, responding) in [(GatewayFault::Stalled, 6), (GatewayFault::CutOff, 3)] {
-        let is_own = |nodes: &[v1::NodeStatus]| is_own_fault(&two_sets(), nodes, "a", fault);
-        let gateway =
-            |name: &str| v1::GatewayStatus { gateway: name.to_owned(), ..Default::default() };
+        let is_own = |nodes: &[NodeStatus]| is_own_fault(&two_sets(), nodes, "a", fault);
+        let gateway = |name: &str| GatewayStatus { gateway: name.to_owned(), ..Default::default() };
         let mut nodes = statuses(responding);
         nodes[0].probed_links = Some(Default::default());
         nodes[0].gateways.push(gateway("a"));
@@ -64,13 +68,14 @@ fn a_shared_fault_is_no_gateways_own() {
         assert_eq!(is_own(&nodes), fault == GatewayFault::CutOff, "the other gateway is idle");
         nodes[0].gateways[1].serving = true;
         assert!(is_own(&nodes));
-        nodes[1].gateways.push(v1::GatewayStatus { cut_off: true, ..gateway("b") });
+        nodes[1].gateways.push(GatewayStatus { cut_off: true, ..gateway("b") });
         assert!(!is_own(&nodes), "the other gateway has a fault too");
 
         nodes.truncate(1);
-        let link = |address: &str| v1::link_report::Link {
+        let link = |address: &str| LinkStatus {
             address: address.to_owned(),
-            ..Default::default()
+            fault: ProbeFault::Silent,
+            millis: 0,
         };
         nodes[0].probed_links.as_mut().unwrap().links = vec![link("node4"), link("node5")];
         assert!(!is_own(&nodes), "the set is off");

@@ -41,7 +41,7 @@ pub(super) async fn update(client: &Client, survey: &Survey, scope: Scope, recor
         let forecast = async { Ok(cluster.space().await?.forecast) };
         tokio::join!(
             read(is_wanted, has_directory, if_permitted(forecast)),
-            read(is_wanted, has_directory, if_permitted(cluster.fetch_usage(near_quota))),
+            read(is_wanted, has_directory, if_permitted(cluster.metadata.get_usage(near_quota))),
             read(is_wanted, has_directory, if_permitted(expiring_keys(client))),
         )
     };

@@ -1,10 +1,9 @@
 //! Generates the authorization tables that `src/rights.rs` includes, from the options of each RPC. The options are
 //! defined in `options.proto`.
 
+use crate::{audit, options::Options};
 use proc_macro2::{Ident, TokenStream};
-use protox::prost_reflect::{
-    DescriptorPool, ExtensionDescriptor, Kind, MessageDescriptor, MethodDescriptor,
-};
+use protox::prost_reflect::{DescriptorPool, Kind, MessageDescriptor, MethodDescriptor};
 use quote::{format_ident, quote};
 use std::collections::BTreeMap;
 
@@ -35,15 +34,17 @@ pub fn generate(pool: &DescriptorPool) -> Result<TokenStream, String> {
     }
 
     let names = requests.iter().map(|(request, rules)| {
+        let message = pool.get_message_by_name(&format!("cairn.v1.{request}"));
+        let audit = message.as_ref().map(audit::methods);
         let request = format_ident!("{request}");
         let getters = rules.name_paths.iter().map(|(name, path)| getter(name, path));
-        quote!(impl ResourceNames for crate::v1::#request { #(#getters)* })
+        quote!(impl ResourceNames for crate::v1::#request { #(#getters)* #audit })
     });
     let plain = requests.iter().filter(|(_, rules)| !rules.extra_checks);
     let plain = plain.map(|(request, _)| format_ident!("{request}"));
     Ok(quote! {
         /// Every method of every service.
-        static TABLE: &[(&str, &[Rpc])] = &[#(#services),*];
+        pub(super) static TABLE: &[(&str, &[Rpc])] = &[#(#services),*];
 
         #(#names)*
 
@@ -60,14 +61,14 @@ pub fn generate(pool: &DescriptorPool) -> Result<TokenStream, String> {
 /// The `Rpc` of a method.
 fn table_entry(method: &MethodDescriptor, right: &Ident) -> Result<TokenStream, String> {
     let (name, request) = (method.name(), format_ident!("{}", method.input().name()));
+    let options = Options(method.options());
     let (action, effect) = if right == "Daemon" {
         (format_ident!("CairnDaemon"), format_ident!("Step"))
     } else {
         if method.is_client_streaming() {
             return Err("a stream of requests is not supervised, and needs RIGHT_DAEMON".to_owned());
         }
-        let action = method.options().get_extension(&option(method, "action")?).into_owned();
-        let action = action.as_str().unwrap_or_default();
+        let action = options.text("action").unwrap_or_default();
         let mut methods = method.parent_service().methods();
         let names_rpc = methods.any(|other| action.strip_prefix("cairn:") == Some(other.name()));
         let action = match action.split_once(':') {
@@ -82,29 +83,26 @@ fn table_entry(method: &MethodDescriptor, right: &Ident) -> Result<TokenStream, 
         };
         (action, variant(method, "effect")?)
     };
+    let for_access_keys = options.flag("for_access_keys");
+    if for_access_keys && ["Accounts", "Cluster", "Daemon"].contains(&right.to_string().as_str()) {
+        return Err(format!("an access key never has the right {right}"));
+    }
+    let for_viewers = options.flag("for_viewers");
     Ok(quote!(Rpc {
         name: #name,
         right: Right::#right,
         action: Action::#action,
         effect: Effect::#effect,
+        is_open_to_access_keys: #for_access_keys,
+        is_open_to_viewers: #for_viewers,
         decode: decode::<crate::v1::#request>,
     }))
 }
 
-/// The Rust variant for the value of a method's enum option.
+/// The value of an enum option that every such method needs.
 fn variant(method: &MethodDescriptor, name: &str) -> Result<Ident, String> {
-    let option = option(method, name)?;
-    let number = method.options().get_extension(&option).as_enum_number().filter(|n| *n != 0);
-    let value = number.and_then(|number| option.kind().as_enum()?.get_value(number));
     let missing = || format!("add `option ({name}) = ...;`, as described in options.proto");
-    let value = value.ok_or_else(missing)?;
-    let (first, rest) = value.name()[name.len() + 1..].split_at(1);
-    Ok(format_ident!("{first}{}", rest.to_lowercase()))
-}
-
-fn option(method: &MethodDescriptor, name: &str) -> Result<ExtensionDescriptor, String> {
-    let option = method.parent_pool().get_extension_by_name(&format!("cairn.v1.{name}"));
-    option.ok_or_else(|| format!("options.proto does not define ({name})"))
+    Options(method.options()).variant(name).ok_or_else(missing)
 }
 
 /// The options of an RPC that describe its request type.
@@ -117,9 +115,8 @@ struct RequestRules {
 
 impl RequestRules {
     fn of(method: &MethodDescriptor, right: &Ident) -> Result<Self, String> {
-        let (options, request) = (method.options(), method.input());
-        let path = options.get_extension(&option(method, "account_field")?);
-        let path = path.as_str().unwrap_or_default();
+        let (options, request) = (Options(method.options()), method.input());
+        let path = options.text("account_field").unwrap_or_default();
         let account_path: Vec<_> = path.split_terminator('.').map(str::to_owned).collect();
         // This field is what keeps callers with the right `Accounts` out of the system account.
         let is_required = match right.to_string().as_str() {
@@ -133,7 +130,7 @@ impl RequestRules {
         if !account_path.is_empty() && !is_string_field(&request, &account_path) {
             return Err(format!("{} has no string field {path}", request.name()));
         }
-        let extra_checks = options.get_extension(&option(method, "extra_checks")?).as_bool();
+        let extra_checks = options.flag("extra_checks");
         let mut name_paths: Vec<(_, Vec<String>)> = Vec::new();
         if let Some((account, parents)) = account_path.split_last() {
             let fields =
@@ -143,7 +140,7 @@ impl RequestRules {
             );
         }
         name_paths.retain(|(_, path)| is_string_field(&request, path));
-        Ok(Self { name_paths, extra_checks: extra_checks == Some(true) })
+        Ok(Self { name_paths, extra_checks })
     }
 }
 

@@ -3,6 +3,7 @@
 //! Tonic's generated code instantiates the whole gRPC stack for each method, in each crate that uses the method. Here a
 //! method is one line that calls `crate::rpc`, and a server holds its service as a trait object.
 
+use heck::ToSnakeCase;
 use proc_macro2::TokenStream;
 use prost_build::{Comments, Method, Service, ServiceGenerator};
 use quote::{format_ident, quote};
@@ -32,7 +33,7 @@ impl ServiceGenerator for GrpcGenerator {
 }
 
 fn client(service: &Service) -> TokenStream {
-    let module = format_ident!("{}_client", snake_case(&service.name));
+    let module = format_ident!("{}_client", service.name.to_snake_case());
     let client = format_ident!("{}Client", service.name);
     let docs = docs(&service.comments);
     let methods = service.methods.iter().map(|method| Rpc::new(service, method).client_method());
@@ -70,7 +71,7 @@ fn client(service: &Service) -> TokenStream {
 }
 
 fn server(service: &Service) -> TokenStream {
-    let module = format_ident!("{}_server", snake_case(&service.name));
+    let module = format_ident!("{}_server", service.name.to_snake_case());
     let (name, server) =
         (format_ident!("{}", service.name), format_ident!("{}Server", service.name));
     let (docs, full_name) = (docs(&service.comments), full_name(service));
@@ -230,11 +231,6 @@ impl Rpc {
         };
         quote!(#path => call.#serve(|service, request| service.#name(request)),)
     }
-}
-
-fn snake_case(name: &str) -> String {
-    let words = name.chars().flat_map(|c| c.is_uppercase().then_some('_').into_iter().chain([c]));
-    words.skip(1).collect::<String>().to_lowercase()
 }
 
 fn full_name(service: &Service) -> String {

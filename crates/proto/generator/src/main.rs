@@ -1,17 +1,21 @@
-//! Compiles the protocol files into `crates/proto/generated`, without a system `protoc`.
+//! Compiles the protocol files into `crates/proto/generated` and `crates/model/generated`, without a system `protoc`.
 
+mod audit;
 mod authorization;
+mod calls;
 mod codegen;
+mod options;
+mod reports;
 
 use std::{error::Error, fs, path::Path};
 
-const GENERATED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../generated");
+const CRATES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
 fn main() -> Result<(), Box<dyn Error>> {
-    generate(Path::new(GENERATED))
+    generate(Path::new(CRATES))
 }
 
-fn generate(directory: &Path) -> Result<(), Box<dyn Error>> {
+fn generate(crates: &Path) -> Result<(), Box<dyn Error>> {
     let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../proto");
     let files = [
         "types",
@@ -36,11 +40,19 @@ fn generate(directory: &Path) -> Result<(), Box<dyn Error>> {
     // Imports are left out of the descriptor set, so `options.proto` yields no Rust types.
     let mut compiler = protox::Compiler::new([root])?;
     compiler.include_source_info(true).include_imports(false).open_files(&files)?;
-    let rights = authorization::generate(&compiler.descriptor_pool())?;
-    let rights = prettyplease::unparse(&syn::parse2(rights)?);
-    fs::write(directory.join("rights.rs"), format!("// This file is @generated.\n{rights}"))?;
+    let pool = compiler.descriptor_pool();
+    let (structs, conversions) = reports::generate(&pool);
+    for (name, code) in [
+        ("proto/generated/rights.rs", authorization::generate(&pool)?),
+        ("proto/generated/calls.rs", calls::generate(&pool)),
+        ("proto/generated/convert.rs", conversions),
+        ("model/generated/report.rs", structs),
+    ] {
+        let code = prettyplease::unparse(&syn::parse2(code)?);
+        fs::write(crates.join(name), format!("// This file is @generated.\n{code}"))?;
+    }
     prost_build::Config::new()
-        .out_dir(directory)
+        .out_dir(crates.join("proto/generated"))
         .service_generator(Box::<codegen::GrpcGenerator>::default())
         // Large payloads are `Bytes`, so that they are not copied.
         .bytes([
@@ -89,10 +101,13 @@ fn generate(directory: &Path) -> Result<(), Box<dyn Error>> {
 #[test]
 fn the_generated_code_is_current() {
     let fresh = tempfile::tempdir().unwrap();
+    let folders = ["proto/generated", "model/generated"].map(|name| fresh.path().join(name));
+    folders.iter().for_each(|folder| fs::create_dir_all(folder).unwrap());
     generate(fresh.path()).unwrap();
-    for name in ["cairn.v1.rs", "rights.rs"] {
-        let read = |directory: &Path| fs::read(directory.join(name)).unwrap();
-        let is_current = read(fresh.path()) == read(Path::new(GENERATED));
-        assert!(is_current, "{name} is out of date: run `cargo run` in crates/proto/generator");
+    for file in folders.iter().flat_map(|folder| fs::read_dir(folder).unwrap()) {
+        let path = file.unwrap().path();
+        let committed = Path::new(CRATES).join(path.strip_prefix(fresh.path()).unwrap());
+        let is_current = fs::read(&path).unwrap() == fs::read(&committed).unwrap();
+        assert!(is_current, "{committed:?} is out of date: run `cargo run` in crates/proto/generator");
     }
 }

@@ -69,7 +69,7 @@ impl TryFrom<v1::Volume> for Volume {
             liveness: if up { Liveness::Up } else { Liveness::Down },
             trouble: (!trouble.is_empty()).then_some(trouble),
             standing: standing.unwrap_or_default().try_into()?,
-            vitals: vitals.map(Into::into).unwrap_or_default(),
+            vitals: vitals.unwrap_or_default().try_into()?,
         })
     }
 }

@@ -8,7 +8,7 @@ use super::{
 use crate::v1;
 use model::{
     EffectivePolicy, Error, Identity, IdentityKind, IdentityName, KmsKey, Limits, PolicyVersion,
-    Principal, Sealed,
+    Principal,
     iam::{ConsoleLogin, ShareLink},
 };
 
@@ -27,12 +27,13 @@ convert!(ShareLink <=> v1::ShareLink {
     principal: Required("principal"), id, creator, account, container, object, expires, key,
 });
 
-convert_non_exhaustive!(Limits::default() <=> v1::identity::Limits { requests, bytes, transfers });
+convert!(Limits <=> v1::identity::Limits { requests, bytes, transfers });
 convert_infallible!(PolicyVersion <=> v1::identity::Version { document, created });
 convert_infallible!(EffectivePolicy <=> v1::principal::Policy { name, group, document });
 
 // The suspension of an identity is sent only in a `Principal`.
-convert_non_exhaustive!(Identity::new(name: Required("name")) <=> v1::Identity {
+convert!(Identity <=> v1::Identity {
+    name: Required("name"),
     id, revision, created, session_generation, path, description, groups, policies, key_limits,
     login_profile, trust_policy, max_session_seconds, versions, default_version, last_version,
     tags: Unchanged,
@@ -41,6 +42,8 @@ convert_non_exhaustive!(Identity::new(name: Required("name")) <=> v1::Identity {
     thumbprints: Unchanged,
     limits: OrDefault,
     base_role: (optional_role_from, optional_role_to),
+} model_only {
+    suspension: None,
 });
 
 impl TryFrom<v1::Principal> for Principal {
@@ -80,26 +83,4 @@ impl From<Principal> for v1::Principal {
     }
 }
 
-impl TryFrom<v1::KmsKey> for KmsKey {
-    type Error = Error;
-    fn try_from(m: v1::KmsKey) -> Result<Self, Error> {
-        let v1::KmsKey { account, name, number, revision, created, enabled, vault, versions } = m;
-        let mut key = Self::new(account.parse()?, &name);
-        key.number = number;
-        key.revision = revision;
-        key.created = created;
-        key.enabled = enabled;
-        key.vault = vault;
-        key.versions = versions.into_iter().map(Sealed).collect();
-        Ok(key)
-    }
-}
-
-impl From<KmsKey> for v1::KmsKey {
-    fn from(key: KmsKey) -> Self {
-        let KmsKey { name, number, revision, created, enabled, vault, .. } = key;
-        let account = key.account.to_string();
-        let versions = key.versions.into_iter().map(|version| version.0).collect();
-        Self { account, name, number, revision, created, enabled, vault, versions }
-    }
-}
+convert!(KmsKey <=> v1::KmsKey { account, name, number, revision, created, enabled, vault, versions });

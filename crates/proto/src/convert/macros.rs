@@ -10,6 +10,8 @@
 ///     lock: (lock_from, lock_to),
 /// } message_only {
 ///     suspended: false,              // ignored when decoding, and encoded with this value
+/// } model_only {
+///     cached: None,                  // decoded as this value
 /// });
 /// ```
 ///
@@ -20,12 +22,13 @@ macro_rules! convert {
             $($field:ident $(as $renamed:ident)? $(: $how:expr)?),* $(,)?
         }
         $(message_only { $($extra:ident: $constant:expr),* $(,)? })?
+        $(model_only { $($unsent:ident: $initial:expr),* $(,)? })?
     ) => {
         impl TryFrom<$message> for $model {
             type Error = model::Error;
             fn try_from(message: $message) -> Result<Self, model::Error> {
                 let $message { $($($renamed:)? $field,)* $($($extra: _,)*)? } = message;
-                Ok(Self { $($field: field!(decode, $field $(, $how)?)?,)* })
+                Ok(Self { $($field: field!(decode, $field $(, $how)?)?,)* $($($unsent: $initial,)*)? })
             }
         }
 
@@ -33,37 +36,6 @@ macro_rules! convert {
             fn from(value: $model) -> Self {
                 $(let $field = field!(encode, value.$field $(, $how)?);)*
                 Self { $($($renamed:)? $field,)* $($($extra: $constant,)*)? }
-            }
-        }
-
-        impl_wire!($model: TryFrom<$message>);
-    };
-}
-
-/// Like `convert!`, for a `#[non_exhaustive]` type. The fields in parentheses are the arguments of its constructor, and
-/// the others are assigned.
-macro_rules! convert_non_exhaustive {
-    (
-        $model:ident::$constructor:ident($($argument:ident $(: $argument_how:expr)?),*)
-        <=> $message:path { $($field:ident $(: $how:expr)?),* $(,)? }
-    ) => {
-        impl TryFrom<$message> for $model {
-            type Error = model::Error;
-            fn try_from(message: $message) -> Result<Self, model::Error> {
-                let $message { $($argument,)* $($field,)* } = message;
-                $(let $argument = field!(decode, $argument $(, $argument_how)?)?;)*
-                let mut value = Self::$constructor($($argument),*);
-                $(value.$field = field!(decode, $field $(, $how)?)?;)*
-                Ok(value)
-            }
-        }
-
-        impl From<$model> for $message {
-            fn from(value: $model) -> Self {
-                Self {
-                    $($argument: field!(encode, value.$argument $(, $argument_how)?),)*
-                    $($field: field!(encode, value.$field $(, $how)?),)*
-                }
             }
         }
 
@@ -120,6 +92,25 @@ macro_rules! impl_wire {
             }
             fn into_wire(self) -> $wire {
                 self.into()
+            }
+        }
+    };
+}
+
+/// Implements `Wire` for an enum whose variants have the same names in the message. A number of a later release counts
+/// as the message's first variant.
+macro_rules! convert_enum {
+    ($model:ident <=> $message:path { $($variant:ident),* }) => {
+        impl $crate::convert::wire::Wire<i32> for $model {
+            fn from_wire(number: i32) -> Result<Self, model::Error> {
+                Ok(match <$message>::try_from(number).unwrap_or_default() {
+                    $(<$message>::$variant => Self::$variant,)*
+                })
+            }
+            fn into_wire(self) -> i32 {
+                match self {
+                    $(Self::$variant => <$message>::$variant.into(),)*
+                }
             }
         }
     };

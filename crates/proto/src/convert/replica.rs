@@ -18,30 +18,17 @@ pub fn peer_from(message: Option<v1::ReplicationPeer>) -> Result<Peer, Error> {
     message.ok_or_else(|| missing("identity"))?.try_into()
 }
 
-impl TryFrom<v1::ReplicationPeer> for Peer {
-    type Error = Error;
-    fn try_from(m: v1::ReplicationPeer) -> Result<Self, Error> {
-        let v1::ReplicationPeer { container, generation, accepted } = m;
-        Ok(Self::new(container[..].try_into()?, generation, accepted))
-    }
-}
-
-impl From<Peer> for v1::ReplicationPeer {
-    fn from(p: Peer) -> Self {
-        Self { container: p.container.0.to_vec(), generation: p.generation, accepted: p.accepted }
-    }
-}
-
-impl_wire!(Peer: TryFrom<v1::ReplicationPeer>);
+convert!(Peer <=> v1::ReplicationPeer { container, generation, accepted });
 
 convert_infallible!(ContainerRole <=> v1::ContainerRole { rule, replica, aliases, fenced });
 
 convert_infallible!(Checkpoints <=> v1::ReplicaCheckpoints { received, required });
 
-convert_non_exhaustive!(
-    ReplicaStatus::new(account, container, user, identity: Required("identity"))
-    <=> v1::ReplicaStatus { source, contact, leader, complete_up_to, checkpoints: OrDefault }
-);
+convert!(ReplicaStatus <=> v1::ReplicaStatus {
+    account, container, user, source, contact, leader, complete_up_to,
+    identity: Required("identity"),
+    checkpoints: OrDefault,
+});
 
 impl TryFrom<v1::VersionAttributes> for VersionAttributes {
     type Error = Error;

@@ -1,11 +1,7 @@
-//! A volume's history and status, and a gateway's checks.
+//! A volume's history and status.
 
-use super::wire::optional;
-use crate::v1::{self, gateway_checks::Certificate, vitals::Scrub};
-use model::{
-    Absence, CertificateDates, Class, Drive, EmptyPath, Error, GatewayChecks, ScrubStatus,
-    Standing, Vitals, VolumeKind,
-};
+use crate::v1::{self, vitals::Scrub};
+use model::{Class, Drive, Error, ScrubStatus, Standing, Vitals, VolumeKind};
 
 convert_infallible!(Drive <=> v1::Drive { path, device, model, serial });
 
@@ -13,20 +9,9 @@ convert_infallible!(ScrubStatus <=> Scrub {
     read_since, damaged, permille, late, bytes_per_second, requested, trouble,
 });
 
-convert_infallible!(EmptyPath <=> v1::EmptyPath { path, identity, has_new_disk, is_beside_volumes });
-
-convert_infallible!(Absence <=> v1::Absence { unopened_paths, empty_path: optional });
-
-convert_infallible!(Vitals <=> v1::Vitals {
+convert!(Vitals <=> v1::Vitals {
     latency_micros, slow, clock_ahead_seconds, trouble, shortage, disk, few_inodes, reserve,
-    scrub: optional,
-    absence: optional,
-});
-
-convert_infallible!(CertificateDates <=> Certificate { path, age_seconds, seconds_left });
-
-convert_infallible!(GatewayChecks <=> v1::GatewayChecks {
-    rejected_files, oidc_failures, audit_trouble, certificate: optional,
+    scrub, absence,
 });
 
 fn kind_from(message: Option<v1::VolumeKind>) -> Result<VolumeKind, Error> {

@@ -2,8 +2,9 @@
 
 use super::{missing, narrow};
 use model::{
-    AccessKeyId, AccountName, BlobId, ContainerName, Error, Hash, Method, NodeId, ObjectName,
-    PartitionId, PolicyName, UploadId, UserName, Version, VolumeId, Worker,
+    AccessKeyId, AccountName, BlobId, Class, ContainerId, ContainerName, Error, Hash, JobId,
+    Method, NodeId, ObjectName, PartitionId, PolicyName, Sealed, SetId, UploadId, UserName,
+    Version, VolumeId, Worker,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -48,7 +49,7 @@ macro_rules! sent_as_text {
     )*};
 }
 sent_as_text!(AccountName, ContainerName, ObjectName, PolicyName, UserName);
-sent_as_text!(AccessKeyId, Method, Worker);
+sent_as_text!(AccessKeyId, Class, Method, Worker);
 
 macro_rules! sent_as_bytes {
     ($($model:ty),*) => {$(
@@ -62,7 +63,7 @@ macro_rules! sent_as_bytes {
         }
     )*};
 }
-sent_as_bytes!(BlobId, Hash, UploadId);
+sent_as_bytes!(BlobId, ContainerId, Hash, JobId, UploadId);
 
 macro_rules! sent_as_number {
     ($($model:ident($number:ty)),*) => {$(
@@ -76,7 +77,14 @@ macro_rules! sent_as_number {
         }
     )*};
 }
-sent_as_number!(NodeId(u64), PartitionId(u32), Version(u64), VolumeId(u32));
+sent_as_number!(
+    Sealed(Vec<u8>),
+    NodeId(u64),
+    PartitionId(u32),
+    SetId(u32),
+    Version(u64),
+    VolumeId(u32)
+);
 
 impl<T: Wire<W>, W> Wire<Option<W>> for Option<T> {
     fn from_wire(wire: Option<W>) -> Result<Self, Error> {
@@ -84,6 +92,26 @@ impl<T: Wire<W>, W> Wire<Option<W>> for Option<T> {
     }
     fn into_wire(self) -> Option<W> {
         self.map(T::into_wire)
+    }
+}
+
+/// An empty text stands for none.
+impl Wire<String> for Option<String> {
+    fn from_wire(text: String) -> Result<Self, Error> {
+        Ok((!text.is_empty()).then_some(text))
+    }
+    fn into_wire(self) -> String {
+        self.unwrap_or_default()
+    }
+}
+
+/// A later release may send more numbers.
+impl<const N: usize> Wire<Vec<i32>> for [i32; N] {
+    fn from_wire(list: Vec<i32>) -> Result<Self, Error> {
+        list.first_chunk().copied().ok_or_else(|| missing("margins"))
+    }
+    fn into_wire(self) -> Vec<i32> {
+        self.to_vec()
     }
 }
 
@@ -160,6 +188,18 @@ impl<T: Wire<W>, W: Default> Conversion<T, Option<W>> for OrDefault {
     }
     fn encode(self, value: T) -> Option<W> {
         Some(encode(value))
+    }
+}
+
+/// A list without the entries that only a later release understands.
+pub(super) struct KnownOnly;
+
+impl<T: Wire<W>, W> Conversion<Vec<T>, Vec<W>> for KnownOnly {
+    fn decode(self, list: Vec<W>) -> Result<Vec<T>, Error> {
+        Ok(list.into_iter().flat_map(T::from_wire).collect())
+    }
+    fn encode(self, list: Vec<T>) -> Vec<W> {
+        encode(list)
     }
 }
 

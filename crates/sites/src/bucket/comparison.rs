@@ -54,8 +54,7 @@ pub async fn compare_page(
         return Err(JobError::Pause(PauseReason::Diverged));
     }
     let cursor = result.stopped_at.or(page.next.clone());
-    let mut check = DataCheck::default();
-    check.number = comparison.number;
+    let mut check = DataCheck { number: comparison.number, ..Default::default() };
     if reads_data {
         let is_equal = |details: &&VersionDetails| {
             let name = &details.entry.name;

@@ -111,7 +111,7 @@ fn the_access_key_of_an_operator_passes_the_gate_only_for_the_listed_rpcs() {
     let (caller, _) = gate.identify(&credential).unwrap();
     for rpc in Rpc::all() {
         let is_admitted = gate.check_caller(&caller, None, rpc).is_ok();
-        assert_eq!(is_admitted, rpc.is_open_to_access_keys(), "{}", rpc.name);
+        assert_eq!(is_admitted, rpc.is_open_to_access_keys, "{}", rpc.name);
     }
     let kinds = [PREPARE, SET_POLICY].map(|path| error_kind(path, &credential, 0));
     assert_eq!(kinds, [None, Some(ErrorKind::Denied)]);

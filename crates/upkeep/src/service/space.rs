@@ -5,35 +5,35 @@ use crate::worker::space::{
     usage::usage_report,
 };
 use meta::{Services, upkeep::RequestError};
-use model::{AccountName, Administrative, SpaceReport};
+use model::{AccountName, Administrative, SpaceReport, UsageReport};
 use proto::v1;
 
 pub(crate) async fn get_usage(
     services: &Services,
     message: v1::GetUsageRequest,
-) -> Result<v1::UsageReport, RequestError> {
+) -> Result<UsageReport, RequestError> {
     services.node.directory().check_is_leader()?;
     if message.near_quota {
-        return Ok(services.node.usage.near_quota.lock().clone().into());
+        return Ok(services.node.usage.near_quota.lock().clone());
     }
     confirm_all_partitions(&services.node).await?;
-    Ok(usage_report(&services.node, None, message.limit).await?.largest.into())
+    Ok(usage_report(&services.node, None, message.limit).await?.largest)
 }
 
 pub(crate) async fn get_account_usage(
     services: &Services,
     message: v1::GetAccountUsageRequest,
-) -> Result<v1::UsageReport, RequestError> {
+) -> Result<UsageReport, RequestError> {
     let account: AccountName = message.account.parse()?;
     services.existing_account(&account).await?;
     confirm_all_partitions(&services.node).await?;
-    Ok(usage_report(&services.node, Some(&account), message.limit).await?.largest.into())
+    Ok(usage_report(&services.node, Some(&account), message.limit).await?.largest)
 }
 
 pub(crate) async fn get_space(
     services: &Services,
     _: v1::Empty,
-) -> Result<v1::SpaceReport, RequestError> {
+) -> Result<SpaceReport, RequestError> {
     services.node.directory().check_is_leader()?;
     let mut report = services.node.usage.report.lock().clone();
     report.time = services.node.time();
@@ -43,7 +43,7 @@ pub(crate) async fn get_space(
 pub(crate) async fn measure_space(
     services: &Services,
     _: v1::Empty,
-) -> Result<v1::SpaceReport, RequestError> {
+) -> Result<SpaceReport, RequestError> {
     services.node.directory().check_is_leader()?;
     with_free_space(services, request_measurement(&services.node))
 }
@@ -51,7 +51,7 @@ pub(crate) async fn measure_space(
 fn with_free_space(
     services: &Services,
     mut report: SpaceReport,
-) -> Result<v1::SpaceReport, RequestError> {
+) -> Result<SpaceReport, RequestError> {
     let map = services.node.registry.map()?;
     let capacity = model::Capacity::of(&map.volumes);
     (report.capacity, report.free) = (capacity.total, capacity.free);
@@ -61,5 +61,5 @@ fn with_free_space(
         }
     }
     report.forecast = space_forecast(&services.node)?;
-    Ok(report.into())
+    Ok(report)
 }

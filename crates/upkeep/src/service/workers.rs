@@ -9,7 +9,9 @@ use meta::{
     Services,
     upkeep::{PartitionLeader, RequestError, find_volume},
 };
-use model::{BlobId, ChunkName, Error, PartitionId, Volume, VolumeId, Worker, WorkerChange};
+use model::{
+    BlobId, ChunkName, Error, PartitionId, Upkeep, Volume, VolumeId, Worker, WorkerChange,
+};
 use proto::{
     convert::setting_to,
     v1::{self, list_garbage_response::Chunk, mark_volume_request},
@@ -26,13 +28,7 @@ pub(crate) async fn report_vault(
     services: &Services,
     message: v1::VaultStatus,
 ) -> Result<v1::Empty, RequestError> {
-    let v1::VaultStatus { vault, gateway, failure, token_seconds } = message;
-    services.node.reports.vaults.record(diagnosis::VaultStatus {
-        vault,
-        gateway,
-        failure,
-        token_seconds,
-    })?;
+    services.node.reports.vaults.record(message.try_into()?)?;
     Ok(v1::Empty {})
 }
 
@@ -44,7 +40,7 @@ pub(crate) async fn report_gateway(
         // An idle node updates its health gauges rarely. Wake it, so that they show the trouble at once.
         services.node.workers.idle.note_activity();
     }
-    services.node.reports.gateways.record(message, services.node.time()).await?;
+    services.node.reports.gateways.record(message.try_into()?, services.node.time()).await?;
     Ok(v1::Empty {})
 }
 
@@ -69,7 +65,7 @@ pub(crate) async fn report_links(
     services: &Services,
     message: v1::LinkReport,
 ) -> Result<v1::Empty, RequestError> {
-    services.node.reports.links.record(message)?;
+    services.node.reports.links.record(message.try_into()?)?;
     Ok(v1::Empty {})
 }
 
@@ -80,16 +76,15 @@ pub(crate) async fn report_workers(
     // Confirm leadership: a node that is cut off would return outdated limits.
     drop(services.node.directory().linearizable_view().await?);
     let mut response = v1::ReportWorkersResponse::default();
-    for v1::GatewayWorker { worker: name, gateway, busy, per_second, trouble } in message.workers {
-        // A later release may have more workers.
-        let Ok(worker) = name.parse() else { continue };
-        let report = diagnosis::GatewayWorker { worker, gateway, busy, per_second, trouble };
+    // A later release may have more workers, which do not convert.
+    for report in message.workers.into_iter().flat_map(diagnosis::GatewayWorker::try_from) {
+        let worker = report.worker;
         services.node.workers.gateways.record(report)?;
         let limits = v1::report_workers_response::Limits {
             paused: services.is_paused(worker),
             rate: services.node.registry.settings().rate(worker),
         };
-        response.limits.insert(name, limits);
+        response.limits.insert(worker.to_string(), limits);
     }
     Ok(response)
 }
@@ -99,7 +94,7 @@ pub(crate) async fn report_workers(
 pub(crate) async fn get_upkeep(
     services: &Services,
     message: v1::GetUpkeepRequest,
-) -> Result<v1::UpkeepReport, RequestError> {
+) -> Result<Upkeep, RequestError> {
     let v1::GetUpkeepRequest { count, probe, let_disks_sleep, wake } = message;
     let registry = &services.node.registry;
     if wake || (count && !let_disks_sleep) {
@@ -114,8 +109,7 @@ pub(crate) async fn get_upkeep(
             census.request(partition.id(), *partition.watch_applied().borrow());
         }
     }
-    let waking = registry.map().is_ok_and(|map| registry.sleep.is_waking(&map));
-    Ok(v1::UpkeepReport { waking, ..services.node.worker_report()?.into() })
+    Ok(services.node.worker_report()?)
 }
 
 pub(crate) async fn set_worker(

@@ -55,14 +55,14 @@ impl WorkloadClient {
             (self.client.cluster(), Vec::from_iter(names.iter().map(|name| address(name))));
         loop {
             let mut remaining = self.members(context).await.nodes;
-            remaining.retain(|node| addresses.contains(&node.member.address));
+            remaining.retain(|node| addresses.contains(&node.address));
             if remaining.is_empty() {
                 context.departed_nodes.lock().extend(names);
                 return Ok(());
             }
             // The request is rejected until the successor has joined, or the other nodes respond.
             let _ = match &addresses[..] {
-                _ if remaining.iter().all(|node| node.member.leaving) => continue,
+                _ if remaining.iter().all(|node| node.leaving) => continue,
                 [one] => cluster.replace_member(one).await,
                 two => cluster.remove_members(two).await,
             };

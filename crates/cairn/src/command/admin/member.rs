@@ -94,9 +94,9 @@ async fn run_action(command: MemberCommand, output: Output) -> anyhow::Result<()
     if !wait_args.no_wait {
         wait_until_removed(&cluster, &leaving, output).await?;
     }
-    let nodes = initial_report.nodes.iter().filter(|node| leaving.contains(&node.member.id));
+    let nodes = initial_report.nodes.iter().filter(|node| leaving.contains(&node.id));
     let removal = RemovalView {
-        addresses: nodes.map(|node| node.member.address.clone()).collect(),
+        addresses: nodes.map(|node| node.address.clone()).collect(),
         gone: !wait_args.no_wait,
     };
     let map = cluster.map().await?;
@@ -147,7 +147,7 @@ async fn remove_set(cluster: &Cluster, id: SetId) -> Result<Vec<NodeId>, Error> 
         return Err(model::Error::not_found(Subject::Node, message).into());
     };
     cluster.change_sets(SetOrder::Remove(id)).await?;
-    Ok(set.nodes.iter().map(|node| node.member.id).collect())
+    Ok(set.nodes.iter().map(|node| node.id).collect())
 }
 
 /// Rejects the removal of voters that a redundancy goal needs.
@@ -156,7 +156,7 @@ fn check_goals(
     nodes: &[MemberReport],
     names: &[String],
 ) -> Result<(), model::Error> {
-    let voters = nodes.iter().filter(|node| node.votes).map(|node| &node.member);
+    let voters = nodes.iter().filter(|node| node.votes);
     let (leaving, staying): (Vec<_>, Vec<_>) = voters.partition(|member| {
         names.contains(&member.address) || names.contains(&member.id.to_string())
     });
@@ -217,7 +217,7 @@ async fn wait_until_removed(
     output: Output,
 ) -> Result<(), Error> {
     let pending_reason = |report: &MembersReport| {
-        report.nodes.iter().any(|node| leaving.contains(&node.member.id)).then(|| progress(report))
+        report.nodes.iter().any(|node| leaving.contains(&node.id)).then(|| progress(report))
     };
     waiting::poll(Duration::MAX, output, async || cluster.members().await, pending_reason)
         .await
@@ -240,9 +240,9 @@ async fn join_advice(cluster: &Cluster, report: &MembersReport, voters: usize) -
 /// current state.
 fn unmet_requirement(report: &MembersReport, voters: usize, join_advice: &str) -> Option<String> {
     let (ready, voting_nodes) = (report.ready(), report.nodes.iter().filter(|node| node.votes));
-    let healthy = voting_nodes.clone().filter(|node| ready.contains(&node.member.id)).count();
+    let healthy = voting_nodes.clone().filter(|node| ready.contains(&node.id)).count();
     let is_stable =
-        report.changed == report.groups && report.nodes.iter().all(|node| !node.member.leaving);
+        report.changed == report.groups && report.nodes.iter().all(|node| !node.leaving);
     (!is_stable || healthy != voters || voting_nodes.count() != voters).then(|| {
         let expected = words::format_count(voters as u64, "voting node");
         let state = if report.nodes.len() < voters {
@@ -259,17 +259,17 @@ fn progress(report: &MembersReport) -> String {
     let MembersReport { nodes, groups, changed } = report;
     let lagging_nodes = nodes
         .iter()
-        .filter(|node| !node.member.leaving && (node.copied < *groups || node.trouble.is_some()));
+        .filter(|node| !node.leaving && (node.copied < *groups || node.trouble.is_some()));
     let lagging_nodes = lagging_nodes.map(|node| match &node.trouble {
-        Some(error) => format!("{}: {}; ", node.member.address, printable(error)),
+        Some(error) => format!("{}: {}; ", node.address, printable(error)),
         None => {
             let left = words::format_count((groups - node.copied).into(), "group");
-            format!("{} has {left} left to copy; ", node.member.address)
+            format!("{} has {left} left to copy; ", node.address)
         }
     });
     let step = if changed < groups {
         format!("the voters are up to date in {changed} of {groups} Raft groups")
-    } else if nodes.iter().any(|node| node.member.leaving) {
+    } else if nodes.iter().any(|node| node.leaving) {
         "the voters are up to date, but a node that is leaving is still on the member list"
             .to_owned()
     } else {
@@ -308,20 +308,18 @@ fn list(report: &MembersReport, sets: &SetsReport, output: Output) -> anyhow::Re
 }
 
 fn view<'a>(node: &'a MemberReport, groups: u32, sets: &SetsReport) -> MemberView<'a> {
-    let MemberReport { member, votes, copied, leads, trouble } = node;
-    let state = match (member.leaving, votes) {
+    let MemberReport { id, address, leaving, votes, copied, leads, trouble } = node;
+    let state = match (leaving, votes) {
         (true, _) => "leaving",
         (false, true) => "member",
         (false, false) if *copied < groups || trouble.is_some() => "joining",
         (false, false) => "waiting",
     };
-    let (id, address, trouble) = (member.id.to_string(), &member.address, trouble.as_deref());
-    let set =
-        sets.sets.iter().find(|set| set.nodes.iter().any(|other| other.member.id == member.id));
+    let set = sets.sets.iter().find(|set| set.nodes.iter().any(|other| other.id == *id));
     // The report on all members counts the groups of the other sets as copied.
     let foreign_groups = set.map_or(0, |set| groups.saturating_sub(set.groups));
     MemberView {
-        id,
+        id: id.to_string(),
         address,
         set: set.map(|set| set.set),
         state,
@@ -329,7 +327,7 @@ fn view<'a>(node: &'a MemberReport, groups: u32, sets: &SetsReport) -> MemberVie
         copied: copied.saturating_sub(foreign_groups),
         groups: groups - foreign_groups,
         leads: *leads,
-        trouble,
+        trouble: trouble.as_deref(),
     }
 }
 
@@ -368,15 +366,19 @@ mod tests {
 
     #[test]
     fn a_node_counts_only_the_groups_of_its_own_set() {
-        let member = model::Member { id: NodeId(4), address: "node4:1".into(), leaving: false };
         let trouble = Some("it does not respond".to_owned());
-        let in_set = MemberReport { member, votes: true, copied: 0, leads: 0, trouble };
+        let in_set = MemberReport {
+            id: NodeId(4),
+            address: "node4:1".into(),
+            leaving: false,
+            votes: true,
+            copied: 0,
+            leads: 0,
+            trouble,
+        };
         let in_cluster = MemberReport { copied: 15, ..in_set.clone() };
-        let mut set = model::SetReport::default();
-        set.groups = 2;
-        set.nodes = vec![in_set];
-        let mut sets = SetsReport::default();
-        sets.sets = vec![set];
+        let set = model::SetReport { groups: 2, nodes: vec![in_set], ..Default::default() };
+        let sets = SetsReport { sets: vec![set], ..Default::default() };
         let view = view(&in_cluster, 17, &sets);
         assert_eq!((view.copied, view.groups), (0, 2));
     }

@@ -159,10 +159,7 @@ fn obstacle(report: &SetsReport) -> String {
     for set in &report.sets {
         for node in &set.nodes {
             if let Some(trouble) = &node.trouble {
-                return printable(&format!(
-                    "{} of set {}: {trouble}",
-                    node.member.address, set.set
-                ));
+                return printable(&format!("{} of set {}: {trouble}", node.address, set.set));
             }
         }
         if set.nodes.iter().all(|node| !node.votes) {
@@ -194,7 +191,7 @@ fn lacks_majority(set: &SetReport) -> bool {
 
 fn majority_advice(report: &SetsReport, set: &SetReport) -> String {
     let nodes = report.sets.iter().flat_map(|set| &set.nodes);
-    let is_member = |id| set.nodes.iter().any(|node| node.member.id == id);
+    let is_member = |id| set.nodes.iter().any(|node| node.id == id);
     printable(&format!(
         "set {} has no majority: {}",
         set.set,
@@ -203,7 +200,7 @@ fn majority_advice(report: &SetsReport, set: &SetReport) -> String {
 }
 
 fn state(set: &SetReport) -> &'static str {
-    if set.nodes.iter().all(|node| node.member.leaving) {
+    if set.nodes.iter().all(|node| node.leaving) {
         "leaving"
     } else if set.nodes.iter().all(|node| !node.votes) {
         "forming"
@@ -220,7 +217,7 @@ fn show(report: &SetsReport, output: Output) -> anyhow::Result<()> {
     let sets = report.sets.iter().map(|set| SetView {
         set: set.set,
         state: state(set),
-        nodes: set.nodes.iter().map(|node| node.member.address.as_str()).collect(),
+        nodes: set.nodes.iter().map(|node| node.address.as_str()).collect(),
         partitions: &set.partitions,
         bytes: set.bytes,
         free: set.free,

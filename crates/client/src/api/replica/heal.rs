@@ -178,8 +178,7 @@ impl Replication {
     pub async fn record_data_check(&self, holder: JobId, check: DataCheck) -> Result<(), Error> {
         replication_call!(
             self.handle,
-            Write,
-            ReplicasClient::record_data_check,
+            record_data_check,
             RecordDataCheckRequest {
                 request_id: self.handle.metadata.request_id(),
                 holder: holder.0.to_vec(),

@@ -22,6 +22,11 @@ pub struct AttemptError {
 }
 
 impl AttemptError {
+    /// The error for a response that does not convert.
+    pub(super) fn invalid_response(error: model::Error) -> Self {
+        Self { error, retryable: false, may_be_applied: true, leader: None, is_response: true }
+    }
+
     pub(crate) fn from_status(status: &Status) -> Self {
         let mut error = proto::from_status(status);
         if is_connect_error(status) {

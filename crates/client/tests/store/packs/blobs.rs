@@ -81,7 +81,7 @@ async fn a_corrupt_inline_object_is_reported_until_it_is_deleted() {
     let PackFixture { cluster, partition, .. } = PackFixture::new().await;
     let corrupt_objects = async || {
         let status = cluster.client.cluster().status().await.unwrap().remove(0).status.unwrap();
-        status.facts.corrupt_small_objects
+        status.corrupt_small_objects
     };
     partition.note_corrupt(partition.inline_objects(0, 1, 1).unwrap()[0].number);
     assert_eq!(corrupt_objects().await, 1);

@@ -10,10 +10,11 @@ const CERTIFICATE_NOTICE_SECONDS: i64 = 14 * 86_400;
 
 pub(super) fn findings(nodes: &[NodeStatus]) -> Vec<Finding> {
     // Every node has a recent report of each gateway.
-    let reports = nodes.iter().flat_map(|node| &node.facts.gateway_checks);
-    let reports: BTreeMap<&String, &GatewayChecks> = reports.collect();
+    let reports = nodes.iter().flat_map(|node| &node.gateways);
+    let reports: BTreeMap<&String, &GatewayChecks> =
+        reports.map(|it| (&it.gateway, &it.checks)).collect();
     // A node may have missed what another one has heard, so the latest news counts.
-    let mut absent: Vec<_> = nodes.iter().flat_map(|node| &node.facts.absent_gateways).collect();
+    let mut absent: Vec<_> = nodes.iter().flat_map(|node| &node.absent_gateways).collect();
     absent.sort_by_key(|it| it.time);
     let absent = BTreeMap::from_iter(absent.into_iter().map(|it| (&it.gateway, it)));
     let mut findings = Vec::new();
@@ -31,7 +32,7 @@ pub(super) fn findings(nodes: &[NodeStatus]) -> Vec<Finding> {
             findings.push(Finding::OidcFailing { gateway: gateway.clone(), reason });
         }
         // The gateway of a server shares the log with its metadata node, which has a finding of its own.
-        let is_of_node = |node: &NodeStatus| node.facts.audit_trouble == checks.audit_trouble;
+        let is_of_node = |node: &NodeStatus| node.audit_trouble == checks.audit_trouble;
         if let Some(reason) = checks.audit_trouble.clone()
             && !nodes.iter().any(is_of_node)
         {

@@ -42,7 +42,7 @@ fn has_little_room(survey: &Survey, volume: &Volume) -> bool {
 pub(super) fn filling_node_disk(node: &NodeStatus) -> Option<Finding> {
     let disk = node.disk.filter(|disk| !disk.low)?;
     let room = disk.free.saturating_sub(disk.reserve);
-    let is_filling = room < LITTLE_ROOM.min(node.facts.disk_capacity / 10);
+    let is_filling = room < LITTLE_ROOM.min(node.disk_capacity / 10);
     is_filling.then_some(Finding::NodeDiskFilling { node: node.id, room })
 }
 

@@ -11,11 +11,10 @@ const MAX_WAIT_WITHOUT_GATEWAY: u64 = 15 * SECOND;
 const MIN_FAILED_REPAIRS: u64 = 10;
 
 pub(super) fn jobs_not_taken(survey: &Survey, records: &Records) -> Option<Finding> {
-    let facts = || survey.nodes.iter().map(|node| &node.facts);
-    let max_wait = if facts().any(|it| !it.gateway_workers.is_empty()) {
+    let max_wait = if survey.nodes.iter().any(|it| !it.gateway_workers.is_empty()) {
         // Only busy workers are reported, so the job may wait for its turn.
         DAY
-    } else if facts().any(|it| !it.gateway_checks.is_empty()) {
+    } else if survey.nodes.iter().any(|it| !it.gateways.is_empty()) {
         // After a jump of the clock, lifecycle rules wait for 15 minutes.
         HOUR
     } else {

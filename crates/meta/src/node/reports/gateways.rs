@@ -2,9 +2,11 @@
 
 use super::RecentReports;
 use disk::Disk;
-use model::Error;
+use model::{
+    Error,
+    report::{AbsentGateway, GatewayStatus},
+};
 use parking_lot::Mutex;
-use proto::v1::{AbsentGateway, GatewayStatus};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::BTreeMap,

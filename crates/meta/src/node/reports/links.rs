@@ -5,10 +5,9 @@ use super::RecentReports;
 use crate::node::Node;
 use diagnosis::{FaultyLink, LinkFault};
 use futures::future::join_all;
-use model::{ClusterMap, Error, Liveness, VolumeId};
-use proto::v1::{
-    LinkReport,
-    link_report::{Fault, Link},
+use model::{
+    ClusterMap, Error, Liveness, VolumeId,
+    report::{LinkReport, LinkStatus, ProbeFault},
 };
 use std::{collections::BTreeSet, time::Duration};
 use transport::{ProbeSize, load};
@@ -57,7 +56,7 @@ impl Node {
 
     /// Probes a server with a full-size and a small request. Returns the link and its fault if the full-size probe
     /// fails.
-    async fn probe_link(&self, address: String) -> Option<Link> {
+    async fn probe_link(&self, address: String) -> Option<LinkStatus> {
         let lag = self.admission.loads.lag_of_peers().max(self.registry.lag_of_chunk_servers());
         let probe =
             |size| load::timeout(PROBE_TIMEOUT + lag, self.peers.probes.probe(&address, size));
@@ -66,11 +65,11 @@ impl Node {
         let has_small_succeeded = matches!(small, Some(Some(_)));
         let fault = match full {
             Some(Some(_)) => return None,
-            Some(None) => Fault::Refused,
-            None if has_small_succeeded => Fault::LosesLargePackets,
-            None => Fault::Silent,
+            Some(None) => ProbeFault::Refused,
+            None if has_small_succeeded => ProbeFault::LosesLargePackets,
+            None => ProbeFault::Silent,
         };
-        Some(Link { address, fault: fault.into(), millis: 0 })
+        Some(LinkStatus { address, fault, millis: 0 })
     }
 }
 
@@ -110,10 +109,10 @@ impl LinkReports {
         let mut slow_links = 0;
         for LinkReport { daemon, links, .. } in &reports {
             for link in links {
-                match link.fault() {
-                    Fault::Refused => {}
-                    Fault::Slow => slow_links += usize::from(link.address == address),
-                    Fault::Silent | Fault::LosesLargePackets => {
+                match link.fault {
+                    ProbeFault::Refused => {}
+                    ProbeFault::Slow => slow_links += usize::from(link.address == address),
+                    ProbeFault::Silent | ProbeFault::LosesLargePackets => {
                         if daemon == address {
                             unreachable.insert(&link.address);
                         } else if link.address == address {
@@ -130,7 +129,7 @@ impl LinkReports {
     pub(crate) fn broken(&self) -> Vec<FaultyLink> {
         let mut broken = Vec::new();
         for LinkReport { daemon, links, .. } in self.recent() {
-            for link in links.into_iter().filter(|link| link.fault() != Fault::Slow) {
+            for link in links.into_iter().filter(|link| link.fault != ProbeFault::Slow) {
                 broken.push(FaultyLink {
                     from: daemon.clone(),
                     to: link.address,
@@ -147,7 +146,7 @@ impl LinkReports {
         reports
             .flat_map(|report| report.links)
             .filter(|link| {
-                link.fault() != Fault::Slow && u128::from(link.millis) >= time.as_millis()
+                link.fault != ProbeFault::Slow && u128::from(link.millis) >= time.as_millis()
             })
             .map(|link| link.address)
             .collect()
@@ -158,7 +157,7 @@ impl LinkReports {
         let mut unreachable = Vec::new();
         for report in self.recent().iter().filter(|report| report.daemon == daemon) {
             for link in &report.links {
-                if matches!(link.fault(), Fault::Silent | Fault::LosesLargePackets) {
+                if matches!(link.fault, ProbeFault::Silent | ProbeFault::LosesLargePackets) {
                     let volumes =
                         map.volumes.iter().filter(|volume| volume.address == link.address);
                     unreachable.extend(volumes.map(|volume| volume.id));

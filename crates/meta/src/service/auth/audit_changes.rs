@@ -1,13 +1,12 @@
-//! Describes the values that a request sets, for its line in the audit log. Secrets and the conditions of policies are
-//! left out.
+//! Describes the values that a request sets, for its line in the audit log, beyond the phrases that its message
+//! declares. Secrets and the conditions of policies are left out.
 
-mod cluster;
 mod data;
 
 use super::match_message;
 use crate::node::Node;
 use model::{Identity, KmsKey, KmsKeyRef, Limits};
-use proto::{convert::role_from, v1};
+use proto::{ResourceNames, v1};
 use s3::describe;
 use state::read;
 use std::{any::Any, collections::BTreeSet, fmt::Display};
@@ -17,29 +16,25 @@ use tonic::metadata::MetadataMap;
 ///
 /// Some requests are compared with the record in the local replica, so this must run before the handler. If that record
 /// has another revision than the request, it is not the record that the write replaces, and is not compared.
-pub(super) fn describe(node: &Node, request: &dyn Any, headers: &MetadataMap) -> Option<String> {
-    let mut changes = Changes::default();
+pub(super) fn describe(
+    node: &Node,
+    request: &dyn ResourceNames,
+    headers: &MetadataMap,
+) -> Option<String> {
+    let mut changes = Changes(request.audit_changes());
+    let request: &dyn Any = request;
     match_message!(request as m {
-        PutUserRequest => {
-            changes.add_if(m.create, "create");
-            if let Some(role) = role_from(m.role()) {
-                changes.add(format!("role {role}"));
-            }
-            changes.add_if(!m.create && m.key.is_some(), "new password");
-        },
+        PutUserRequest => changes.add_if(!m.create && m.key.is_some(), "new password"),
         SetSuspendedRequest => changes.add_for_suspension(m),
         PutIdentityRequest => changes.add_for_identity(node, m)?,
         PutKmsKeyRequest => changes.add_for_kms_key(node, m)?,
         CreateAccessKeyRequest => {
-            changes.add_if(m.is_admin, "admin");
             changes.add_if(m.expires.is_some(), &describe::expiry(m.expires));
             if let Some(policy) = &m.policy {
                 changes.add(format!("policy {}", describe::policy(policy)));
             }
         },
         UpdateAccessKeyRequest => {
-            changes.add_if(m.enabled == Some(true), "enable");
-            changes.add_if(m.enabled == Some(false), "disable");
             if let Some(expiry) = &m.expiry {
                 changes.add(describe::expiry(expiry.at));
             }
@@ -47,10 +42,7 @@ pub(super) fn describe(node: &Node, request: &dyn Any, headers: &MetadataMap) ->
                 changes.set("policy", policy.text.as_deref().map(describe::policy));
             }
         },
-        _ => {
-            changes.add_for_cluster(request);
-            changes.add_for_data(node, request);
-        },
+        _ => changes.add_for_data(node, request),
     });
     // The client chooses this text. It comes last, so that it pushes nothing else out of a line that is cut short.
     if let Some(Ok(source)) = headers.get_bin(proto::COPY_OF_HEADER).map(|value| value.to_bytes()) {
@@ -60,7 +52,6 @@ pub(super) fn describe(node: &Node, request: &dyn Any, headers: &MetadataMap) ->
 }
 
 /// The phrases that describe a request, in the order in which the line shows them.
-#[derive(Default)]
 struct Changes(Vec<String>);
 
 impl Changes {

@@ -21,8 +21,7 @@ use proto::{
     v1::{
         self, change_policies_response::outcome::Outcome as PolicyChange,
         delete_objects_response::outcome::Outcome as Deletion,
-        remove_objects_response::outcome::Outcome as Removal,
-        set_replication_request::Action as ReplicationAction, small_response::Outcome as Small,
+        remove_objects_response::outcome::Outcome as Removal, small_response::Outcome as Small,
     },
 };
 use std::any::Any;
@@ -333,51 +332,19 @@ fn item_results(response: &dyn Any) -> Vec<Result<Option<u64>, &v1::Failure>> {
 }
 
 /// What a request changes, if that is not an account, a bucket or an object.
-#[expect(clippy::question_mark, reason = "the macro expands all arms alike")]
-fn target(request: &dyn Any) -> Option<String> {
+fn target(request: &dyn ResourceNames) -> Option<String> {
     let identity = |name: &Option<v1::IdentityName>| {
         let name = IdentityName::try_from(name.clone()?).ok()?;
         Some(format!("{} {name}", name.kind))
     };
-    let discards = |discard| if discard { ", discard" } else { "" };
-    Some(match_message!(request as m {
-        PutUserRequest => m.name.clone(),
-        DeleteUserRequest => m.name.clone(),
-        CreateAccessKeyRequest => format!("{} of {}", m.id, m.user),
-        SetSuspendedRequest => format!("{} {}", if m.is_account { "account" } else { "user" }, m.name),
-        SetSecretKeyRequest => format!("{} of {}", m.id, m.user),
-        UpdateAccessKeyRequest => m.id.clone(),
-        DeleteAccessKeyRequest => m.id.clone(),
-        CreateTokenRequest => m.user.clone()?,
-        CreateShareLinkRequest => format!("valid for {} s", m.seconds),
-        PutIdentityRequest => identity(&m.identity.as_ref()?.name)?,
-        CheckAccessRequest => identity(&m.principal)?,
-        DeleteIdentityRequest => identity(&m.name)?,
-        SetPoliciesBindRequest => String::from(if m.all { "all" } else { "s3" }),
-        DeleteKmsKeyRequest => format!("{}:{}", m.account, m.name),
-        PutKmsKeyRequest => m.key.as_ref().map(|key| format!("{}:{}", key.account, key.name))?,
-        SetVolumeRequest => format!("volume {}", m.id),
-        MarkVolumeRequest => format!("volume {}", m.volume),
-        SetPolicyRequest => m.policy.as_ref()?.name.clone(),
-        SetPolicyClassRequest => return target(m.policy.as_ref()?),
-        SetGoalRequest => m.goal.as_ref()?.policy.clone(),
-        ConfirmClockRequest => format!("partition {}", m.partition),
-        SetMinParityRequest => m.parity.to_string(),
-        ForgetGatewayRequest => m.gateway.clone(),
-        SetWorkerRequest => m.worker.clone(),
-        ChangeMembersRequest => m.nodes.join(","),
-        AcceptReplicaRequest => format!("{}{}", m.user, discards(m.discard)),
-        PromoteReplicaRequest => m.drill.then(|| "drill".to_owned())?,
-        SetRemoteRequest => describe_remote(m),
-        SetAccountMirrorRequest => describe_mirror(m),
-        UnfenceRequest => format!("{}/{}", m.owner, m.bucket),
-        SetReplicationRequest => match m.action.as_ref()? {
-            ReplicationAction::Start(rule) => format!("start {}/{}", rule.remote, rule.bucket),
-            ReplicationAction::Stop(_) => "stop".to_owned(),
-            ReplicationAction::Verify(_) => "verify".to_owned(),
-            ReplicationAction::VerifyData(_) => "verify, reading the data".to_owned(),
-            ReplicationAction::Resume(resume) => format!("resume{}", discards(resume.discard)),
-        },
-        _ => return None,
-    }))
+    let declared = request.audit_targets();
+    let request: &dyn Any = request;
+    match_message!(request as m {
+        PutIdentityRequest => identity(&m.identity.as_ref()?.name),
+        CheckAccessRequest => identity(&m.principal),
+        DeleteIdentityRequest => identity(&m.name),
+        SetRemoteRequest => Some(describe_remote(m)),
+        SetAccountMirrorRequest => Some(describe_mirror(m)),
+        _ => (!declared.is_empty()).then(|| declared.join(",")),
+    })
 }

@@ -9,12 +9,10 @@ use crate::{
     consensus::partition::RequestError,
     service::{Services, unexpected_result},
     storage::pre_upgrade_copy,
-    worker::status::status_to_proto,
 };
-use boxed::boxed;
 use model::{
     Administrative, ChunkName, ClusterId, ClusterMap, Error, ErrorKind, PartitionId, Policy, SetId,
-    Subject, Vitals, Volume, VolumeId, VolumeReport, Worker, level,
+    Subject, Vitals, Volume, VolumeId, VolumeReport, Worker, level, report::NodeStatus,
 };
 use proto::v1::{self, heartbeat_request::Report, heartbeat_response::Noted};
 use state::{Command, CommandResponse, OpenVolume, RegisterVolume, VolumeMark};
@@ -176,7 +174,7 @@ impl Services {
             self.node.note_unsettled_server(&message.address);
         }
         // A server without a working disk remembers no generation, and a recovery must still learn of its disks.
-        let empty_paths = message.empty_paths.into_iter().map(Into::into).collect();
+        let empty_paths = message.empty_paths.into_iter().flat_map(TryInto::try_into).collect();
         self.node.registry.record_unserved(&message.address, message.left_out, empty_paths);
         if message.era != generation.number {
             return Ok(v1::HeartbeatResponse { era: Some(generation), ..Default::default() });
@@ -246,7 +244,7 @@ impl Services {
         if report.clock > 0 && volume.standing.drive.is_none() {
             replies.unknown.push(report.id);
         }
-        let mut vitals: Vitals = report.vitals.map(Into::into).unwrap_or_default();
+        let mut vitals = Vitals::try_from(report.vitals.unwrap_or_default())?;
         vitals.clock_ahead_seconds = clock_ahead_seconds(report.clock, cluster_time);
         let heartbeat = VolumeReport {
             id,
@@ -400,18 +398,6 @@ impl Services {
         Ok(v1::Empty {})
     }
 
-    #[boxed]
-    pub async fn confirm_clock(
-        &self,
-        message: v1::ConfirmClockRequest,
-    ) -> Result<v1::Empty, RequestError> {
-        let partition = self.node.partition(PartitionId(message.partition))?;
-        let request = model::RequestId::try_from(&message.request_id[..])?;
-        drop(partition.linearizable_view().await?);
-        partition.confirm_clock(self.node.now(), Some(request)).await?;
-        Ok(v1::Empty {})
-    }
-
     pub(crate) async fn get_map(
         &self,
         message: v1::GetMapRequest,
@@ -462,49 +448,39 @@ impl Services {
     pub(crate) async fn get_status(
         &self,
         request: v1::GetStatusRequest,
-    ) -> Result<v1::NodeStatus, RequestError> {
-        let probed_links =
-            if request.probe_links { Some(self.node.probe_links().await?) } else { None };
-        let mut message = status_to_proto(
-            self.node.status_with_queued_chunks().await?,
-            self.node.config.audit.problem(),
-            self.node.reports.vaults.recent(),
-            self.node.workers.gateways.recent(),
-        );
-        message.log_time_ahead = self.node.log_time_ahead();
-        message.overdue_bucket = self.node.overdue_bucket().unwrap_or_default();
-        message.alert_failures =
-            self.node.reports.alert_failures.lock().values().cloned().collect();
-        message.links = self.node.reports.links.recent();
-        message.gateways = self.node.reports.gateways.recent();
-        message.absent_gateways = self.node.reports.gateways.absent();
-        for replica in &mut message.replicas {
-            let partition = self.node.partition(model::PartitionId(replica.partition));
-            replica.stalled = partition.is_ok_and(|partition| partition.is_stalled());
-        }
-        message.policy_uses = self.node.policy_uses();
-        message.probed_links = probed_links;
-        message.host.clone_from(&self.node.config.host);
-        if let Ok(map) = self.node.registry.map() {
-            message.asleep = self.node.registry.sleep.asleep(&map).iter().map(|id| id.0).collect();
-        }
-        message.unresponsive_volumes =
-            self.node.registry.unresponsive_volumes().iter().map(|id| id.0).collect();
-        message.newer_volumes = self.node.registry.newer_volumes()?.iter().map(|id| id.0).collect();
-        message.former_members = self.node.former_members.running();
-        message.unresponsive_log = self.node.admission.hang_detector().is_unresponsive();
-        message.slow_syncs = self.node.admission.loads.slow_syncs();
-        message.copies = self.node.copies.status().map(crate::worker::status::copies_to_proto);
-        message.shares = self.node.workers.secret_shares.lock().clone().map(|status| {
-            let diagnosis::ShareStatus { disks, needed, trouble } = status;
-            v1::node_status::Shares { disks, needed, trouble: trouble.unwrap_or_default() }
-        });
-        message.versions_without_key = self.node.workers.census.versions_without_key();
-        message.corrupt_small_objects = self.node.corrupt_small_objects();
-        message.uptime_seconds = self.node.started.elapsed().as_secs();
-        message.disk_capacity = self.node.space.last_measurement().map_or(0, |space| space.total);
-        message.offers_to_lead = self.node.offers_to_lead();
-        Ok(message)
+    ) -> Result<NodeStatus, RequestError> {
+        let node = &self.node;
+        let probed_links = if request.probe_links { Some(node.probe_links().await?) } else { None };
+        let status = node.status_with_queued_chunks().await?;
+        let asleep = node.registry.map().map(|map| node.registry.sleep.asleep(&map));
+        Ok(NodeStatus {
+            probed_links,
+            host: node.config.host.clone(),
+            audit_trouble: node.config.audit.problem(),
+            vaults: node.reports.vaults.recent(),
+            gateway_workers: node.workers.gateways.recent(),
+            log_time_ahead: node.log_time_ahead(),
+            overdue_bucket: node.overdue_bucket(),
+            alert_failures: node.reports.alert_failures.lock().values().cloned().collect(),
+            links: node.reports.links.recent(),
+            gateways: node.reports.gateways.recent(),
+            absent_gateways: node.reports.gateways.absent(),
+            policy_uses: node.policy_uses(),
+            asleep: Vec::from_iter(asleep.unwrap_or_default()),
+            unresponsive_volumes: Vec::from_iter(node.registry.unresponsive_volumes()),
+            newer_volumes: Vec::from_iter(node.registry.newer_volumes()?),
+            former_members: node.former_members.running(),
+            unresponsive_log: node.admission.hang_detector().is_unresponsive(),
+            slow_syncs: node.admission.loads.slow_syncs(),
+            copies: node.copies.status(),
+            shares: node.workers.secret_shares.lock().clone(),
+            versions_without_key: node.workers.census.versions_without_key(),
+            corrupt_small_objects: node.corrupt_small_objects(),
+            uptime_seconds: node.started.elapsed().as_secs(),
+            disk_capacity: node.space.last_measurement().map_or(0, |space| space.total),
+            offers_to_lead: node.offers_to_lead(),
+            ..status
+        })
     }
 }
 

@@ -9,47 +9,49 @@ use model::{
 use proto::v1;
 use state::{Command, SetGoal};
 
-impl Services {
-    #[boxed]
-    pub async fn set_goal(&self, message: v1::SetGoalRequest) -> Result<v1::Empty, RequestError> {
-        let (Some(goal), Some(policy)) = (message.goal, message.policy) else {
-            return Err(Error::invalid("the goal or its policy is missing").into());
-        };
-        let Goal { policy: name, failures, replaces, epoch } = goal.try_into()?;
-        let policy = Policy::try_from(policy)?;
-        if name != policy.name {
-            let why = format!("the goal is for policy {name}, not for {}", policy.name);
-            return Err(Error::invalid(why).into());
-        }
-        let class: Option<Class> = message.class.map(|class| class.parse()).transpose()?;
-        let map = self.latest_map().await?;
-        // A goal that was planned with an older map needs no check. The state machine rejects it, or, for a retry,
-        // repeats the reply to the earlier attempt.
-        if epoch >= map.epoch {
-            check_volumes(&map, class.as_ref(), failures, policy.method)?;
-            check_voters(&*self.node.registry.layout()?, failures)?;
-        }
-        let make_default = message.make_default;
-        let command = SetGoal { policy, class, failures, replaces, make_default, epoch };
-        self.propose(
-            self.node.directory(),
+#[boxed]
+pub async fn set_goal(
+    services: &Services,
+    message: v1::SetGoalRequest,
+) -> Result<v1::Empty, RequestError> {
+    let (Some(goal), Some(policy)) = (message.goal, message.policy) else {
+        return Err(Error::invalid("the goal or its policy is missing").into());
+    };
+    let Goal { policy: name, failures, replaces, epoch } = goal.try_into()?;
+    let policy = Policy::try_from(policy)?;
+    if name != policy.name {
+        let why = format!("the goal is for policy {name}, not for {}", policy.name);
+        return Err(Error::invalid(why).into());
+    }
+    let class: Option<Class> = message.class.map(|class| class.parse()).transpose()?;
+    let map = services.latest_map().await?;
+    // A goal that was planned with an older map needs no check. The state machine rejects it, or, for a retry,
+    // repeats the reply to the earlier attempt.
+    if epoch >= map.epoch {
+        check_volumes(&map, class.as_ref(), failures, policy.method)?;
+        check_voters(&*services.node.registry.layout()?, failures)?;
+    }
+    let make_default = message.make_default;
+    let command = SetGoal { policy, class, failures, replaces, make_default, epoch };
+    services
+        .propose(
+            services.node.directory(),
             &message.request_id,
             Command::SetGoal(Box::new(command)),
         )
         .await?;
-        Ok(v1::Empty {})
-    }
+    Ok(v1::Empty {})
+}
 
-    #[boxed]
-    pub async fn set_min_parity(
-        &self,
-        message: v1::SetMinParityRequest,
-    ) -> Result<v1::Empty, RequestError> {
-        let too_high = |_| Error::invalid(format!("no code has a parity of {}", message.parity));
-        let command = Command::SetMinParity(u8::try_from(message.parity).map_err(too_high)?);
-        self.propose(self.node.directory(), &message.request_id, command).await?;
-        Ok(v1::Empty {})
-    }
+#[boxed]
+pub async fn set_min_parity(
+    services: &Services,
+    message: v1::SetMinParityRequest,
+) -> Result<v1::Empty, RequestError> {
+    let too_high = |_| Error::invalid(format!("no code has a parity of {}", message.parity));
+    let command = Command::SetMinParity(u8::try_from(message.parity).map_err(too_high)?);
+    services.propose(services.node.directory(), &message.request_id, command).await?;
+    Ok(v1::Empty {})
 }
 
 fn check_volumes(

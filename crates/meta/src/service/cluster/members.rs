@@ -193,7 +193,7 @@ fn check_majority(
         .assignments
         .values()
         .any(|assignment| assignment.home.set == set || assignment.voting().set == set);
-    let voters = report.nodes.iter().filter(|node| members.voters.contains(&node.member.id));
+    let voters = report.nodes.iter().filter(|node| members.voters.contains(&node.id));
     let working = voters.filter(|node| node.trouble.is_none()).count();
     let has_majority = 2 * working > members.voters.len();
     if set == SetId::FIRST || !has_partitions || has_majority {

@@ -1,9 +1,10 @@
 //! Handlers for the cluster itself: the map, goals, membership, peer calls, activity and lost objects.
 
-mod activity;
+pub(crate) mod activity;
 mod bound_buckets;
+pub(crate) mod clock;
 pub(crate) mod directory;
-mod goal;
+pub(crate) mod goal;
 pub(crate) mod lost;
 pub(crate) mod members;
 mod pauses;

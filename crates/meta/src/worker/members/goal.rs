@@ -108,13 +108,12 @@ impl GoalWorker {
 /// Why the members of a set cannot change yet.
 fn reason_to_wait(report: &MembersReport) -> String {
     let ready = report.ready();
-    let unready =
-        report.nodes.iter().find(|node| !node.member.leaving && !ready.contains(&node.member.id));
+    let unready = report.nodes.iter().find(|node| !node.leaving && !ready.contains(&node.id));
     let Some(node) = unready else {
         return "the set's partitions are still changing their members".to_owned();
     };
     let trouble = node.trouble.as_deref().unwrap_or("it has not caught up");
-    format!("{}: {trouble}", node.member.address)
+    format!("{}: {trouble}", node.address)
 }
 
 /// The command that replaces the members of a set.

@@ -12,13 +12,13 @@ use super::{
     rules::check_new_voters,
     stages::{MoveStep, next_step},
 };
-use crate::{consensus::partition::Partition, node::Node, worker::status::status_to_proto};
+use crate::{consensus::partition::Partition, node::Node};
 use boxed::boxed;
-use diagnosis::words::SILENT_MEMBER;
+use diagnosis::{NodeStatus, words::SILENT_MEMBER};
 use futures::future::join_all;
 use model::{
     ClusterMap, Error, Member, MemberReport, Members, MembersReport, MoveReport, MoveStage, NodeId,
-    PartitionId, SetId, SetLayout, SetReport, SetsReport, VolumeId,
+    PartitionId, SetId, SetLayout, SetReport, SetsReport,
 };
 use proto::v1;
 use std::{collections::BTreeMap, sync::Arc};
@@ -46,7 +46,7 @@ impl Node {
                 all.nodes.push(MemberReport { copied: node.copied + groups - set.groups, ..node });
             }
         }
-        all.nodes.sort_by_key(|node| node.member.id);
+        all.nodes.sort_by_key(|node| node.id);
         Ok(all)
     }
 
@@ -54,12 +54,11 @@ impl Node {
     #[boxed]
     pub async fn report_sets(&self, layout: &Arc<SetLayout>) -> Result<SetsReport, Error> {
         let (reports, sets) = self.report_each_set(layout).await?;
-        let mut report = SetsReport::default();
-        report.settings = layout.settings;
-        report.sets =
-            sets.into_iter().map(|(id, members)| reports.set_report(id, members)).collect();
-        report.moves =
-            layout.assignments.keys().filter_map(|id| reports.running_move(*id)).collect();
+        let mut report = SetsReport {
+            settings: layout.settings,
+            sets: sets.into_iter().map(|(id, members)| reports.set_report(id, members)).collect(),
+            moves: layout.assignments.keys().filter_map(|id| reports.running_move(*id)).collect(),
+        };
         for planned in self.planner(&reports)?.planned_moves() {
             let mut entry = reports.move_report(planned.partition, planned.to);
             entry.waits_for = planned.obstacle;
@@ -114,13 +113,20 @@ impl Node {
             if peer_set.nodes.contains_key(&member.id.0) {
                 let (_term, membership_index) = peer_set.since;
                 let recent_index = group.watch_applied().borrow().saturating_sub(MAX_LAG);
-                needed_indexes.insert(group.id().0, recent_index.max(membership_index));
+                needed_indexes.insert(group.id(), recent_index.max(membership_index));
             }
         }
         let status = self.status_of(member).await;
         let trouble = self.trouble(status.as_ref(), votes);
-        let mut report =
-            MemberReport { member: member.clone(), votes, copied: 0, leads: 0, trouble };
+        let mut report = MemberReport {
+            id: member.id,
+            address: member.address.clone(),
+            leaving: member.leaving,
+            votes,
+            copied: 0,
+            leads: 0,
+            trouble,
+        };
         for replica in status.iter().flat_map(|status| &status.replicas) {
             let needed = needed_indexes.get(&replica.partition);
             report.copied += u32::from(needed.is_some_and(|needed| replica.applied >= *needed));
@@ -145,34 +151,33 @@ impl Node {
     }
 
     /// Why a node with this status cannot serve, or `None` if it can.
-    fn trouble(&self, status: Option<&v1::NodeStatus>, votes: bool) -> Option<String> {
+    fn trouble(&self, status: Option<&NodeStatus>, votes: bool) -> Option<String> {
         let Some(status) = status else { return Some(SILENT_MEMBER.to_owned()) };
-        if !status.trouble.is_empty() {
-            return Some(status.trouble.clone());
+        if status.trouble.is_some() {
+            return status.trouble.clone();
         }
         if status.disk.is_some_and(|disk| disk.hangs) {
             return Some("its disk hangs".to_owned());
         }
         // A learner that lacks heartbeats is not ready: if it became the leader, it would mark those volumes down.
         let lacks_heartbeats =
-            !votes && status.unheard.iter().any(|id| self.registry.has_heartbeat(VolumeId(*id)));
+            !votes && status.unheard.iter().any(|id| self.registry.has_heartbeat(*id));
         lacks_heartbeats
             .then(|| "it has not received a heartbeat from every chunk server yet".to_owned())
     }
 
-    async fn status_of(&self, member: &Member) -> Option<v1::NodeStatus> {
+    async fn status_of(&self, member: &Member) -> Option<NodeStatus> {
         if member.id == self.id() {
-            let status = self.status().ok()?;
-            return Some(status_to_proto(status, None, Vec::new(), Vec::new()));
+            return self.status().ok();
         }
         let mut peer = self.peers.directory(&member.address).ok()?;
         let call = peer.get_status(v1::GetStatusRequest::default());
         let Ok(Ok(response)) = tokio::time::timeout(STATUS_TIMEOUT, call).await else {
             return None;
         };
-        let status = response.into_inner();
+        let status = NodeStatus::try_from(response.into_inner()).ok()?;
         // Another node may have taken over the address.
-        (status.id == member.id.0).then_some(status)
+        (status.id == member.id).then_some(status)
     }
 }
 
@@ -207,7 +212,9 @@ impl GroupReports {
             });
             let replicas = self.nodes.get(&member.id).into_iter().flat_map(|node| &node.groups);
             report.nodes.push(MemberReport {
-                member: member.clone(),
+                id: member.id,
+                address: member.address.clone(),
+                leaving: member.leaving,
                 votes,
                 copied: copied.count() as u32,
                 leads: replicas.filter(|replica| replica.leads).count() as u32,
@@ -220,7 +227,7 @@ impl GroupReports {
             && let Err(error) = check_new_voters(map, set, members, &voters)
         {
             for node in &mut report.nodes {
-                if !node.votes && voters.contains(&node.member.id) {
+                if !node.votes && voters.contains(&node.id) {
                     node.trouble = Some(error.message.clone());
                 }
             }
@@ -231,13 +238,15 @@ impl GroupReports {
     fn set_report(&self, set: SetId, members: MembersReport) -> SetReport {
         let is_home = |id: &PartitionId| self.layout.assignment(*id).home.set == set;
         let voters = self.voters(set).into_iter().filter_map(|voter| self.nodes.get(&voter.id));
-        let mut report = SetReport::default();
-        report.set = set;
-        report.draining = self.layout.sets.get(&set).is_some_and(|set| set.draining);
-        report.nodes = members.nodes;
-        report.groups = members.groups;
-        report.changed = members.changed;
-        report.partitions = self.layout.assignments.keys().copied().filter(is_home).collect();
+        let mut report = SetReport {
+            set,
+            draining: self.layout.sets.get(&set).is_some_and(|set| set.draining),
+            nodes: members.nodes,
+            groups: members.groups,
+            changed: members.changed,
+            partitions: self.layout.assignments.keys().copied().filter(is_home).collect(),
+            ..Default::default()
+        };
         report.bytes = report.partitions.iter().filter_map(|id| self.bytes(*id)).sum();
         report.free = self.room(set);
         report.apply_permille = voters.map(|voter| voter.apply_permille).max().unwrap_or(0);
@@ -245,12 +254,13 @@ impl GroupReports {
     }
 
     fn move_report(&self, partition: PartitionId, to: SetId) -> MoveReport {
-        let mut report = MoveReport::default();
-        report.partition = partition;
-        report.from = self.layout.assignment(partition).home.set;
-        report.to = to;
-        report.bytes = self.bytes(partition).unwrap_or(0);
-        report
+        MoveReport {
+            partition,
+            from: self.layout.assignment(partition).home.set,
+            to,
+            bytes: self.bytes(partition).unwrap_or(0),
+            ..Default::default()
+        }
     }
 
     /// The report on a partition's move, if it is moving. The bytes copied are those of the target's slowest voter.

@@ -127,3 +127,34 @@ fn volumes_and_policies_are_validated() {
     assert!(Policy::try_from(v1::Policy { small_bytes: None, ..policy() }).is_err());
     assert!(Policy::try_from(v1::Policy { chunk_blocks: 0, ..policy() }).is_err());
 }
+
+#[test]
+fn a_report_round_trips_unless_a_stage_is_unknown() {
+    let set = v1::sets_report::Set {
+        set: 1,
+        draining: true,
+        nodes: vec![Default::default()],
+        groups: 2,
+        changed: 3,
+        partitions: vec![4],
+        bytes: 5,
+        free: Some(6),
+        apply_permille: 7,
+    };
+    let move_in = |stage| v1::sets_report::Move {
+        partition: 4,
+        from: 1,
+        to: 2,
+        stage,
+        bytes: 5,
+        copied: 3,
+        waits_for: Some("a node".into()),
+    };
+    let moves = (0..4).map(move_in).collect();
+    let message = v1::SetsReport { sets: vec![set], moves, bytes_per_second: 8, paused: true };
+    assert_eq!(
+        v1::SetsReport::from(model::SetsReport::try_from(message.clone()).unwrap()),
+        message
+    );
+    assert!(model::MoveReport::try_from(move_in(4)).is_err());
+}

@@ -130,7 +130,7 @@ fn upkeep() -> v1::UpkeepReport {
         settings: vec![setting],
         workers: vec![worker],
         partitions: vec![partition],
-        waking: false,
+        waking: true,
     }
 }
 

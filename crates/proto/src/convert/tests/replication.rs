@@ -118,15 +118,6 @@ fn statuses_of_sources_and_replicas_round_trip() {
 }
 
 #[test]
-fn a_status_without_a_date_uses_log_times() {
-    let message = v1::ReplicationStatus { date: None, ..status() };
-    let status = ReplicationStatus::try_from(message).unwrap();
-    assert_eq!(status.date, status.time);
-    assert_eq!(status.connected_date, status.connected);
-    assert_eq!(status.compared_date, status.compared.unwrap().ended);
-}
-
-#[test]
 fn changes_and_steps_round_trip() {
     let change = v1::Change {
         name: "cat".into(),

@@ -111,7 +111,7 @@ fn superseded_between(
         if (&before.container, before.revision) != (&after.container, after.revision) {
             return None;
         }
-        superseded.extend(after.superseded.since(before.superseded.count)?);
+        superseded.extend(after.superseded().since(before.superseded_count)?);
     }
     Some(superseded)
 }

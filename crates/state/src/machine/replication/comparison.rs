@@ -33,10 +33,7 @@ pub(super) fn start(cx: &ApplyContext, record: &mut SourceRecord) {
 }
 
 fn new_comparison(cx: &ApplyContext) -> Comparison {
-    let mut comparison = Comparison::default();
-    comparison.number = cx.index;
-    comparison.started = cx.log_time().as_micros();
-    comparison
+    Comparison { number: cx.index, started: cx.log_time().as_micros(), ..Default::default() }
 }
 
 /// Queues the differing names of a range, and adds the range to the running comparison.

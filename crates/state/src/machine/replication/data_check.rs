@@ -20,10 +20,12 @@ pub(crate) fn request(
     let verify = SetReplication { container: *id, incarnation, action: ReplicationAction::Verify };
     let response = rule::set(cx, &verify)?;
     let mut record: source::SourceRecord = kv::required(&cx.txn, &source::key(id))?;
-    let mut check = DataCheck::default();
-    // A comparison's number is the log index of its start.
-    check.number = cx.index;
-    check.reads_data = true;
+    let check = DataCheck {
+        // A comparison's number is the log index of its start.
+        number: cx.index,
+        reads_data: true,
+        ..Default::default()
+    };
     record.data_check = Some((check, None));
     kv::put(&mut cx.txn, source::key(id), &record)?;
     Ok(response)

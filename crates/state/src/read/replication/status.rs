@@ -37,7 +37,9 @@ pub(super) fn source_status(
     status.warnings = kv::sites::bucket(view, id)?.warnings;
     // The excerpt from a node of 0.5 does not cover this record.
     if feature_level >= model::level::RENAMES {
-        status.superseded = superseded::read(view, id)?;
+        let lost = superseded::read(view, id)?;
+        status.superseded_count = lost.count;
+        status.superseded_latest = lost.latest;
     }
     status.queued = queue.pending.length;
     status.failed = queue.failed.length;

@@ -160,13 +160,13 @@ fn superseded_data_is_removed_with_the_rule() {
 fn the_status_has_the_data_that_queued_names_have_lost() {
     let mut source = source_with("a b");
     source.change_names("a>x b c");
-    assert_eq!(source.replication().superseded.count, 0, "the target has these objects");
+    assert_eq!(source.replication().superseded().count, 0, "the target has these objects");
     source.change_names("x>y c a");
-    let superseded = source.replication().superseded;
+    let superseded = source.replication().superseded();
     assert_eq!(superseded.since(0).map(<[_]>::len), Some(2), "x and c");
 
     source.change_names(&["c"; 64].join(" "));
-    let superseded = source.replication().superseded;
+    let superseded = source.replication().superseded();
     assert_eq!(superseded.since(2).map(<[_]>::len), Some(64));
     assert_eq!(superseded.since(1), None, "too much");
     assert_eq!(superseded.since(67), None, "of an earlier rule");

@@ -20,10 +20,12 @@ pub(super) fn prepare(partition: &mut TestPartition) {
 pub(super) fn commands() -> Vec<Command> {
     let partition = super::partition_at(level::HEALING);
     let Command::RecordReplication(taken) = step(TAKE) else { unreachable!() };
-    let mut check = DataCheck::default();
-    check.number = partition.index + 2;
-    check.versions_read = 3;
-    check.source_losses = true;
+    let check = DataCheck {
+        number: partition.index + 2,
+        versions_read: 3,
+        source_losses: true,
+        ..Default::default()
+    };
     let incarnation = partition.incarnation(&container());
     let at = VersionKey {
         container: container(),

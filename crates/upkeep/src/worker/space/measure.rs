@@ -69,8 +69,7 @@ fn record(node: &Node, outcome: Result<SpaceMeasurement, Error>) {
 }
 
 async fn measure(node: &Node) -> Result<SpaceMeasurement, Error> {
-    let mut measurement = SpaceMeasurement::default();
-    measurement.began = node.time();
+    let mut measurement = SpaceMeasurement { began: node.time(), ..Default::default() };
     confirm_all_partitions(node).await?;
     measurement.sizes = usage_report(node, None, 1).await?.largest.total;
     let expected = add_chunk_maps(node, &mut measurement).await?;

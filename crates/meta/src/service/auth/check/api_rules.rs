@@ -25,7 +25,7 @@ pub(super) fn cluster_right(action: Action) -> Right {
 
 /// Whether an RPC with this action is open to viewers.
 pub(super) fn is_open_to_viewers(action: Action) -> bool {
-    Rpc::all().any(|rpc| rpc.action == action && rpc.is_open_to_viewers())
+    Rpc::all().any(|rpc| rpc.action == action && rpc.is_open_to_viewers)
 }
 
 /// The denial of an action that the protocol does not offer.

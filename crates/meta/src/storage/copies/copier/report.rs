@@ -179,7 +179,7 @@ impl Copier {
             is_off: self.settings.lag == Lag::Off,
             current: up_to_date.count() as u32,
             needed: if members.current().is_empty() { 0 } else { members.heads_needed() as u32 },
-            lag: self.lag(),
+            lag_millis: self.lag().as_millis() as u64,
             volumes_on_system_disk: on_system_disk.count() as u32,
             trouble: self.trouble(mode),
         }
