@@ -77,11 +77,19 @@ class MixedCluster(Cluster):
             writer.verify()
             print(f"{writer.name}: as {writer.acknowledged} changes left it; {len(writer.errors)} requests failed")
 
+    def expect_both_to_watch(self) -> None:
+        """The command lines of both releases read the reports of nodes of both."""
+        for store in (self.old, self.new):
+            store.wait_until_healthy()
+            expect(len(store.cli("cluster", "status")["nodes"]) == 3, "a node is missing from the status")
+            for line in ("cluster health", "member list", "volume list", "worker list", "usage", "user list"):
+                expect(store.cli(*line.split()), f"`{line}` prints nothing")
+
     def expect_refusal(self, line: str, words: str) -> None:
         done = self.new.run(*line.split())
         expect(done.returncode and words in done.stderr.decode(), f"no refusal with {words!r}: {done}")
 
-    def upgrade(self) -> dict[str, int]:
+    def upgrade(self, by: Store) -> dict[str, int]:
         """Replaces the remaining daemons, and raises the level. The old command line then needs the public key."""
         for daemon in self.daemons:
             if daemon not in self.replaced:
@@ -91,7 +99,7 @@ class MixedCluster(Cluster):
         [line] = re.findall(r'.*public_key = "\w+"', pin)
         with open(self.root.credentials, "a") as file:
             file.write(f"\n{line}\n")
-        levels: dict[str, int] = self.new.cli("cluster", "upgrade")
+        levels: dict[str, int] = by.cli("cluster", "upgrade")
         refused = self.plain.run("cluster", "status")
         expect(refused.returncode and b"requires TLS" in refused.stderr, f"a plain caller gets {refused}")
         return levels
@@ -144,6 +152,7 @@ def upgrade(old: str, new: str, scratch: str) -> None:
             with under_load(writers):
                 cluster.replace(meta)
             cluster.compare_hashes(f"{count} of 3 metadata nodes replaced")
+            cluster.expect_both_to_watch()
         with under_load(writers):
             cluster.replace(cluster.gateways[1])
             cluster.replace(cluster.chunks[0])
@@ -157,6 +166,6 @@ def upgrade(old: str, new: str, scratch: str) -> None:
         cluster.expect_refusal(UPGRADE_BRIEFLY, "waiting: a chunk server or gateway at 127.0.0.1 runs an older release")
         expect(cluster.level() == PREVIOUS_LEVEL, "a refused upgrade has raised the level")
         with under_load(writers):
-            levels = cluster.upgrade()
+            levels = cluster.upgrade(by=cluster.old)
             expect(levels["from"] == PREVIOUS_LEVEL < levels["to"], f"the upgrade went {levels}")
         cluster.verify(writers)

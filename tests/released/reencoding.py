@@ -196,7 +196,7 @@ def old_clients(old: str, new: str, scratch: str) -> None:
         writers = cluster.writers([cluster.old.swift])
         content, at = os.urandom(3_000_000), ("-a", ACCOUNT)
         cluster.old.cli("object", "put", "links", "source", "-", *at, data=content)
-        cluster.upgrade()
+        cluster.upgrade(by=cluster.new)
         for link, hosts, disks in (("first", 0, 1), ("second", 1, 0)):
             with under_load(writers):
                 reach_goal(cluster.new, hosts, disks)
