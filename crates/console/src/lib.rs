@@ -9,6 +9,7 @@
 //! - `transfer`: uploads, downloads and tar. `search`, `selection`: the names that a user asks for or has selected.
 //! - `forms`: shows the error of any refused form on its page, and keeps the input.
 //! - `reply`, `failure`: responses. `assets`: the style sheet, the script and the icon.
+//! - `view`: renders what the tasks of `operate` show.
 //! - `markup`, `format`, `links`, `navigation`, `sign`, `topology`: pure functions.
 //! - `health_cache`: the cached cluster report that all operators share.
 #![forbid(unsafe_code)]
@@ -36,5 +37,6 @@ mod session;
 mod sign;
 mod topology;
 mod transfer;
+mod view;
 
 pub use serve::handler;

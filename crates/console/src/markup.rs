@@ -26,6 +26,13 @@ impl Markup {
         Self(html)
     }
 
+    /// Escapes the value of an attribute.
+    pub fn attribute(text: &str) -> Self {
+        let mut markup = Self::default();
+        text.chars().for_each(|c| markup.push(c, None));
+        markup
+    }
+
     fn push(&mut self, c: char, replacement: Option<String>) {
         match (replacement, c) {
             (Some(word), _) => self.0.extend([r#"<span class="odd">"#, &word, "</span>"]),

@@ -2,6 +2,7 @@
 //! ones.
 //!
 //! - `tasks` has one definition for each task: its request, its procedure and its result.
+//! - `view` is what a task shows to a person, in a terminal or on a page.
 //! - `api` serves them over HTTP, and describes them in OpenAPI.
 //! - `apply` brings the store to a declared state.
 
@@ -10,3 +11,4 @@ pub mod apply;
 pub mod failure;
 pub mod identity;
 pub mod tasks;
+pub mod view;

@@ -4,7 +4,7 @@ use crate::{
     arguments::{KmsAction, KmsCommand, KmsKeySelector},
     command::common::{missing, session},
     failure::usage,
-    output::{Output, Table, printable, time},
+    output::{Output, Render, Table, printable, time},
 };
 use client::{
     AccountName, ErrorKind,

@@ -5,7 +5,7 @@ use crate::{
     arguments::{AddRemoteArgs, RemoteAction, RemoteCommand},
     config::read_key,
     failure::{Exit, usage},
-    output::{Output, Table, printable},
+    output::{Output, Render, Table, printable},
 };
 use anyhow::{Context, Result};
 use gateway::RemoteConfig;

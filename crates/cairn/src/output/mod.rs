@@ -4,17 +4,18 @@
 
 mod advice;
 mod progress;
+mod render;
 mod screen;
-mod table;
 pub mod time;
 mod transfers;
 
 pub use advice::Advised;
 pub use diagnosis::words;
 pub use logging::{printable, printable_json, printable_lines};
+pub use operate::view::Table;
 pub use progress::TransferProgress;
+pub use render::Render;
 pub use screen::Screen;
-pub use table::Table;
 pub use transfers::{BatchProgress, FileProgress};
 
 use crate::failure::ErrorReport;

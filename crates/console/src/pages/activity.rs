@@ -7,9 +7,10 @@ use crate::{
     format::{format_bytes, format_count, format_latency, format_number, sentence},
     markup::{Markup, prose},
     navigation::Section,
-    pages::{scope::ReportScope, table::FigureTable},
+    pages::scope::ReportScope,
     reply::{self, HandlerResult},
     request::UserRequest,
+    view::ToMarkup,
 };
 use askama::Template;
 use diagnosis::{SpeedCause, SpeedReport};
@@ -56,7 +57,7 @@ struct ActivityPage {
     /// The span and the totals of the tables.
     totals: String,
     is_complete: bool,
-    tables: Vec<FigureTable>,
+    tables: Markup,
 }
 
 struct SpeedNote {
@@ -89,7 +90,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
             format_bytes(total.sent_bytes),
         ),
         is_complete: activity.is_complete(),
-        tables: tables::of(&activity),
+        tables: tables::of(&activity).markup(),
     };
     reply::page(Section::Activity, "Activity", &page)
 }

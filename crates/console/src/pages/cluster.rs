@@ -7,9 +7,10 @@ use crate::{
     links::Folder,
     markup::{Markup, name, prose},
     navigation::Section,
-    pages::{components::FactList, confirm},
+    pages::confirm,
     reply::{self, HandlerResult},
     request::UserRequest,
+    view::ToMarkup,
 };
 use askama::Template;
 use client::{
@@ -18,6 +19,7 @@ use client::{
     types::Method,
 };
 use model::{BACKUPS_CONTAINER, Goals, Right};
+use operate::view::Facts;
 use operator::GoalStatus;
 
 /// The maximum number of backups listed.
@@ -51,7 +53,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     let data_partitions = map.partitions.len();
     let partitions =
         format!("{}: {data_partitions} for buckets, and the directory", data_partitions + 1);
-    let mut facts = FactList::default();
+    let mut facts = Facts::default();
     facts.add_name("ID", &map.cluster.to_string()).add_text("partitions", &partitions);
     facts.add_text(
         "feature level",

@@ -1,62 +1,16 @@
 //! Components that several pages share.
 
 use crate::{
-    format::{capitalize, sentence},
     links::Folder,
-    markup::{Markup, name, prose},
+    markup::{Markup, name},
+    view::ToMarkup,
 };
 use askama::Template;
-use operator::{Advice, Topic, advice};
-
-/// A list of labels with their values.
-#[derive(Default, Template)]
-#[template(
-    ext = "html",
-    source = "<dl>{% for (label, value) in self.0 %}<dt>{{ label }}<dd>{{ value }}{% endfor %}</dl>"
-)]
-pub struct FactList(Vec<(String, Markup)>);
-
-impl FactList {
-    /// Adds a line of text, unless the text is empty.
-    pub fn add_text(&mut self, label: &str, text: &str) -> &mut Self {
-        self.0.extend((!text.is_empty()).then(|| (capitalize(label), prose(text))));
-        self
-    }
-
-    /// Adds a line with a user-supplied name, unless the name is empty.
-    pub fn add_name(&mut self, label: &str, text: &str) -> &mut Self {
-        self.0.extend((!text.is_empty()).then(|| (capitalize(label), name(text))));
-        self
-    }
-
-    /// Renders the list.
-    pub fn markup(&self) -> Markup {
-        Markup::of(self)
-    }
-}
-
-#[derive(Template)]
-#[template(
-    ext = "html",
-    source = r#"<p>{{ verdict }}</p>{% for (text, step) in notes %}<p><span class="alert">{{ text }}</span> {{ step }}</p>{% endfor %}"#
-)]
-struct AdviceBlock {
-    verdict: Markup,
-    notes: Vec<(Markup, Markup)>,
-}
+use operator::{Topic, advice};
 
 /// Renders a plan and its warnings in the command line's wording.
 pub fn render_plan(topic: Topic<'_>) -> Markup {
-    advice_block(advice(topic))
-}
-
-/// Renders a verdict with its notes.
-pub fn advice_block(Advice { verdict, notes }: Advice) -> Markup {
-    let render = |text: &str| prose(&sentence(text));
-    let notes = notes
-        .iter()
-        .map(|note| (render(&note.text), note.step.as_deref().map(render).unwrap_or_default()));
-    Markup::of(&AdviceBlock { verdict: render(&verdict), notes: notes.collect() })
+    advice(topic).markup()
 }
 
 #[derive(Template)]

@@ -18,6 +18,7 @@ use client::{
 };
 use gateway::{objects::cluster_access::ClusterAccess, public_apis};
 use model::{ClusterMap, Quota};
+pub use operate::view::Question;
 use s3::{access::Policy, settings::BucketSettings};
 
 /// A count reads at most this many pages of versions, and then says "at least".
@@ -27,14 +28,6 @@ const PAGE_SIZE: u32 = 1000;
 
 /// The parameters that the URL of the question's form has already.
 const IN_URL: [&str; 2] = ["account", "container"];
-
-/// What a setting would do to the objects that exist.
-pub struct Question {
-    pub heading: &'static str,
-    pub effects: Vec<String>,
-    pub note: &'static str,
-    pub button: &'static str,
-}
 
 #[derive(Template)]
 #[template(path = "confirm.html")]

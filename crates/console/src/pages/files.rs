@@ -6,16 +6,18 @@ use crate::{
     links::{Folder, link},
     markup::{Markup, name},
     navigation::Section,
-    pages::components::{FactList, UploadForm},
+    pages::components::UploadForm,
     reply::{self, HandlerResult},
     request::UserRequest,
     sign::sign,
+    view::ToMarkup,
 };
 use askama::Template;
 use client::{AccountName, ContainerEntry, Error, ErrorKind, ListedName};
 use futures::{StreamExt, TryStreamExt, stream};
 use gateway::public_apis;
 use model::{AccountNumber, Right};
+use operate::view::Facts;
 
 /// The number of names per page.
 pub const PAGE_SIZE: u32 = 200;
@@ -143,7 +145,7 @@ async fn accounts(request: &UserRequest) -> Result<Vec<(Markup, String)>> {
 }
 
 async fn welcome_section(request: &UserRequest, folder: &Folder) -> WelcomeSection {
-    let mut endpoints = FactList::default();
+    let mut endpoints = Facts::default();
     endpoints.add_name("S3", &request.s3_url().unwrap_or_default());
     endpoints
         .add_name("Swift", &request.swift_url().map(|url| url + "/auth/v1.0").unwrap_or_default());

@@ -6,16 +6,18 @@ use crate::{
     links::volume_link,
     markup::{Markup, prose},
     navigation::Section,
-    pages::{components::FactList, replication::SourceRow},
+    pages::replication::SourceRow,
     reply::{self, HandlerResult},
     request::UserRequest,
     sign::sign,
     topology::{FailureImpact, TopologyDiagram},
+    view::ToMarkup,
 };
 use askama::Template;
 use client::admin::{Administrative, Liveness, Worker};
 use diagnosis::{PolicyRow, Report, note_heading};
 use model::{Capacity, clock::is_future};
+use operate::view::Facts;
 use operator::{Note, Survey};
 
 #[derive(Template)]
@@ -59,6 +61,10 @@ struct WorkerItem {
     is_urgent: bool,
 }
 
+#[derive(Template)]
+#[template(ext = "html", source = "")]
+struct EmptyPage;
+
 /// Renders the page.
 pub async fn show(request: &UserRequest) -> HandlerResult {
     let snapshot = request.cluster_snapshot().await?;
@@ -67,7 +73,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     let setup = notes.clone().filter(|note| !note.is_routine() && note.is_setup());
 
     let Capacity { total: capacity, free } = Capacity::of(&survey.map.volumes);
-    let mut facts = FactList::default();
+    let mut facts = Facts::default();
     facts.add_text(
         "metadata",
         &match survey.map.nodes.len() {
@@ -104,7 +110,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
 /// An empty page, which the script polls for the verdict in the top bar.
 pub async fn state(request: &UserRequest) -> HandlerResult {
     request.cluster_snapshot().await?;
-    reply::page(Section::None, "Health", &FactList::default())
+    reply::page(Section::None, "Health", &EmptyPage)
 }
 
 fn disks_text(survey: &Survey, safety: &Report) -> String {

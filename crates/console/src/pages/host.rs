@@ -6,12 +6,10 @@ use crate::{
     links::link,
     markup::{Markup, name},
     navigation::Section,
-    pages::{
-        components::{advice_block, render_plan},
-        volumes::table,
-    },
+    pages::{components::render_plan, volumes::table},
     reply::{self, HandlerResult},
     request::UserRequest,
+    view::ToMarkup,
 };
 use askama::Template;
 use client::admin::{Administrative, VolumeId};
@@ -56,9 +54,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         name: name(&host),
         action: link("host", &[("host", &host)]),
         table: table(survey, &mut volumes.clone()),
-        stop: advice_block(
-            survey.stop_advice_with(&survey.may_stop_with(&host, &warnings), &warnings),
-        ),
+        stop: survey.stop_advice_with(&survey.may_stop_with(&host, &warnings), &warnings).markup(),
         paused: until.map(|until| format_duration(until.saturating_sub(survey.time) / 1_000_000)),
         may_drain: drain.obstacle.is_none() && !ids.is_empty(),
         drain: render_plan(Topic::Drain(&drain)),

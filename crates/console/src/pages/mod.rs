@@ -23,7 +23,6 @@ pub mod settings;
 pub mod share;
 pub mod sign_on;
 pub mod space;
-pub mod table;
 pub mod user;
 pub mod volume;
 pub mod volumes;

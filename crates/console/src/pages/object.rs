@@ -13,14 +13,12 @@ use crate::{
     links::Folder,
     markup::{Markup, name, plain_name, prose},
     navigation::Section,
-    pages::{
-        components::{FactList, crumbs},
-        configuration::public,
-    },
+    pages::{components::crumbs, configuration::public},
     reply::{self, HandlerResult},
     request::UserRequest,
     selection::SelectedEntry,
     transfer::download::preview_element,
+    view::ToMarkup,
 };
 use askama::Template;
 use chunks::ChunkTable;
@@ -35,6 +33,7 @@ use gateway::{
     resolve,
 };
 use model::Action;
+use operate::view::Facts;
 use versions::{VersionRow, list_versions};
 
 /// The maximum size of a text preview.
@@ -215,7 +214,7 @@ fn facts(object: &Object) -> Markup {
             "with a customer's key (SSE-C): readable only through S3, with that key"
         }
     });
-    let mut facts = FactList::default();
+    let mut facts = Facts::default();
     facts
         .add_text(
             "size",

@@ -5,13 +5,14 @@ use crate::{
     format::sentence,
     markup::{Markup, prose},
     navigation::Section,
-    pages::components::FactList,
     reply::{self, HandlerResult},
     request::UserRequest,
+    view::ToMarkup,
 };
 use askama::Template;
 use client::{ErrorKind, admin::Failures};
 use diagnosis::{GoalRefusal, GoalRemedy};
+use operate::view::Facts;
 use operator::{Advice, GoalPlan, GoalRequest};
 use std::time::Duration;
 
@@ -41,7 +42,7 @@ struct GoalText {
 
 impl From<Advice> for GoalText {
     fn from(Advice { verdict, notes }: Advice) -> Self {
-        let mut facts = FactList::default();
+        let mut facts = Facts::default();
         for note in notes {
             let step = note.step.map(|step| format!(". {}", sentence(&step)));
             facts.add_text(note.label, &(note.text + &step.unwrap_or_default()));

@@ -5,11 +5,12 @@ use crate::{
     failure::Result,
     format::{format_count, format_duration, format_number, sentence, timestamp},
     markup::{Markup, name},
-    pages::components::FactList,
     request::UserRequest,
+    view::ToMarkup,
 };
 use diagnosis::ReplicationReport;
 use model::{Action, ContainerRole, ReplicationStatus};
+use operate::view::Facts;
 
 /// A source in the health page's table.
 pub struct SourceRow {
@@ -46,7 +47,7 @@ pub async fn facts(request: &UserRequest, bucket: &UserBucket<'_>) -> Result<Opt
     let replication = request.client().replication(&bucket.account, &bucket.name);
     let time =
         |micros: Option<u64>, otherwise: &str| micros.map_or(otherwise.to_owned(), timestamp);
-    let mut facts = FactList::default();
+    let mut facts = Facts::default();
     if let Some(status) = replication.status().await? {
         let report = ReplicationReport::new(&status);
         facts

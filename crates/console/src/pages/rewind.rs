@@ -7,15 +7,17 @@ use crate::{
     links::Folder,
     markup::{Markup, name},
     navigation::Section,
-    pages::components::{FactList, crumbs},
+    pages::components::crumbs,
     reply::{self, HandlerResult},
     request::UserRequest,
+    view::ToMarkup,
 };
 use askama::Template;
 use client::{AccessKeyId, Error};
 use http::StatusCode;
 use jiff::{Timestamp, civil::DateTime, tz::Offset};
 use model::{Action, Subject, VersionId};
+use operate::view::Facts;
 use operator::{ClientExt, RewindReport};
 use std::time::Duration;
 
@@ -166,7 +168,7 @@ pub async fn run(request: &UserRequest) -> HandlerResult {
 fn counts(report: &RewindReport) -> Markup {
     let objects = |count: u64| format_count(count, "object");
     let restored = format!("{}, {}", objects(report.restored), format_bytes(report.restored_bytes));
-    let mut counts = FactList::default();
+    let mut counts = Facts::default();
     counts
         .add_text("earlier version", &restored)
         .add_text("delete marker", &objects(report.marked))

@@ -8,7 +8,7 @@ use crate::{
     markup::{Markup, name},
     navigation::Section,
     pages::{
-        components::{FactList, crumbs},
+        components::crumbs,
         configuration::{
             edit,
             kinds::{self, ConfigKind, LIFECYCLE, POLICY, PUBLIC_ACCESS},
@@ -20,12 +20,14 @@ use crate::{
     },
     reply::{self, HandlerResult},
     request::UserRequest,
+    view::ToMarkup,
 };
 use askama::Template;
 use client::{Container, PolicyName, Versioning};
 use diagnosis::unwritable_policy;
 use gateway::{check_no_archive, public_apis, swift::quota};
 use model::{Action, Right, Sizes, units};
+use operate::view::Facts;
 use s3::settings::kind_of;
 use serde_json::json;
 use std::num::NonZeroU32;
@@ -141,7 +143,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     let shows_lock =
         container.lock.is_some() && !container.denies(Action::GetBucketObjectLockConfiguration);
     let sizes = Sizes::of(&container);
-    let mut facts = FactList::default();
+    let mut facts = Facts::default();
     facts
         .add_text("created", &timestamp(container.created))
         .add_text(

@@ -2,37 +2,29 @@
 
 use crate::{
     failure::Result,
-    format::{
-        capitalize, format_bytes, format_count, format_number, sentence, timestamp, used_percent,
-    },
-    links::link,
+    format::{format_bytes, format_count, used_percent},
     markup::{Markup, prose},
     navigation::Section,
-    pages::{
-        scope::ReportScope,
-        table::{FigureTable, RowLabel},
-    },
+    pages::scope::ReportScope,
     reply::{self, HandlerResult},
     request::UserRequest,
+    view::ToMarkup,
 };
 use askama::Template;
 use client::{AccountName, Error, admin::Administrative};
-use diagnosis::{forecast_text, space_notes};
-use model::{Sizes, SpaceMeasurement, SpaceReport, UsageReport};
+use diagnosis::forecast_text;
+use model::{SpaceReport, UsageReport};
+use operate::tasks::usage;
 
 /// The maximum number of accounts, and of buckets, listed.
 const MAX_ROWS: u32 = 50;
-
-const HEADINGS: &[&str] =
-    &["Current objects", "Old versions", "Incomplete uploads", "Total", "Quota"];
 
 #[derive(Template)]
 #[template(path = "space.html")]
 struct SpacePage {
     scope: ReportScope,
     summary: String,
-    accounts: FigureTable,
-    buckets: FigureTable,
+    tables: Markup,
     /// `None` for an account.
     disks: Option<DiskPanel>,
 }
@@ -52,7 +44,7 @@ struct DiskPanel {
     /// The files that the running measurement has seen.
     progress: Option<String>,
     failure: Option<Markup>,
-    measurement: Option<MeasurementTable>,
+    measurement: Markup,
 }
 
 /// `start` and `width` are thousandths of the capacity.
@@ -62,15 +54,6 @@ struct BarPart {
     size: String,
     start: u64,
     width: u64,
-}
-
-struct MeasurementTable {
-    time: String,
-    /// The label and the size of each term that is not zero.
-    terms: Vec<(String, String)>,
-    sum: String,
-    on_disks: String,
-    notes: Vec<Markup>,
 }
 
 /// Renders the page, without touching a volume.
@@ -92,8 +75,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         format_bytes(usage.total.old_bytes),
         format_bytes(usage.total.upload_bytes),
     );
-    let page =
-        SpacePage { scope, summary, accounts: accounts(&usage), buckets: buckets(&usage), disks };
+    let page = SpacePage { scope, summary, tables: usage::view(&usage).markup(), disks };
     reply::page(Section::Space, "Space", &page)
 }
 
@@ -113,58 +95,6 @@ async fn usage(request: &UserRequest, account: Option<&AccountName>) -> Result<U
         Err(Error::NoSuchAccount(_)) if is_own => Ok(UsageReport::default()),
         report => Ok(report?),
     }
-}
-
-fn accounts(usage: &UsageReport) -> FigureTable {
-    let title = title("Accounts", usage.accounts.len(), usage.account_count);
-    let mut table = FigureTable::new(&title, "Account", HEADINGS);
-    for row in &usage.accounts {
-        let account = row.account.as_str();
-        let label = RowLabel::name(account).with_link(link("space", &[("account", account)]));
-        table.add(label, figures(&row.sizes, row.quota_bytes, row.quota_objects));
-    }
-    table
-}
-
-fn buckets(usage: &UsageReport) -> FigureTable {
-    let title = title("Buckets", usage.buckets.len(), usage.bucket_count);
-    let mut table = FigureTable::new(&title, "Bucket", HEADINGS);
-    for row in &usage.buckets {
-        let account = row.account.as_str();
-        let bucket = row.bucket.as_str();
-        // A deleted folder may hold the most.
-        let deleted = if row.sizes.old_bytes > 0 { "on" } else { "" };
-        let folder = link(
-            "folder",
-            &[("account", account), ("container", bucket), ("deleted", deleted), ("sizes", "on")],
-        );
-        let mut label = RowLabel::name(bucket).with_link(folder);
-        if usage.account_count > 1 {
-            label = label.with_detail(account);
-        }
-        table.add(label, figures(&row.sizes, row.quota_bytes, row.quota_objects));
-    }
-    table
-}
-
-fn title(subject: &str, listed: usize, count: u64) -> String {
-    if count > listed as u64 {
-        format!("{subject}: the {listed} largest of {}", format_number(count))
-    } else {
-        subject.to_owned()
-    }
-}
-
-fn figures(sizes: &Sizes, quota_bytes: Option<u64>, quota_objects: Option<u64>) -> Vec<String> {
-    let mut quotas = Vec::from_iter(quota_bytes.map(format_bytes));
-    quotas.extend(quota_objects.map(|objects| format_count(objects, "object")));
-    vec![
-        format_bytes(sizes.current_bytes),
-        format_bytes(sizes.old_bytes),
-        format_bytes(sizes.upload_bytes),
-        format_bytes(sizes.total_bytes()),
-        quotas.join(", "),
-    ]
 }
 
 /// The bytes of all chunks on the volumes that [`SpaceReport`] counts. `None` without a complete census.
@@ -217,22 +147,6 @@ fn disk_panel(space: &SpaceReport, map: &model::ClusterMap, stored: Option<u64>)
         may_sleep: space.disks_may_sleep,
         progress: space.measuring.then(|| format_count(space.measured_files, "file")),
         failure: space.failure.as_deref().map(prose),
-        measurement: space.measurement.as_ref().map(measurement_table),
+        measurement: usage::measurement_view(space).markup(),
     }
-}
-
-fn measurement_table(measurement: &SpaceMeasurement) -> MeasurementTable {
-    let terms = measurement.terms().into_iter().filter(|term| term.bytes != 0);
-    MeasurementTable {
-        time: timestamp(measurement.ended),
-        terms: terms.map(|term| (capitalize(term.label), signed_bytes(term.bytes))).collect(),
-        sum: signed_bytes(measurement.sum()),
-        on_disks: format_bytes(measurement.on_disks),
-        notes: space_notes(measurement).iter().map(|note| prose(&sentence(note))).collect(),
-    }
-}
-
-fn signed_bytes(bytes: i64) -> String {
-    let sign = if bytes < 0 { "−" } else { "" };
-    format!("{sign}{}", format_bytes(bytes.unsigned_abs()))
 }

@@ -6,9 +6,10 @@ use crate::{
     links::{link, volume_link},
     markup::{Markup, name, prose},
     navigation::Section,
-    pages::components::{FactList, render_plan},
+    pages::components::render_plan,
     reply::{self, HandlerResult},
     request::UserRequest,
+    view::ToMarkup,
 };
 use askama::Template;
 use client::{
@@ -16,6 +17,7 @@ use client::{
     admin::{Administrative, Liveness, Volume, VolumeId},
 };
 use diagnosis::{RebuildProgress, VolumeName, leaders, volume_state};
+use operate::view::Facts;
 use operator::{Survey, Topic};
 
 #[derive(Template)]
@@ -70,7 +72,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     let survey = &request.cluster_snapshot().await?.survey;
     let volume = requested_volume(request, survey)?;
     let drive = volume.standing.drive.clone().unwrap_or_default();
-    let mut disk = FactList::default();
+    let mut disk = Facts::default();
     disk.add_name("location", volume.location.as_str())
         .add_name("serial number", &drive.serial)
         .add_name("model", &drive.model)
@@ -149,7 +151,7 @@ fn stage(survey: &Survey, volume: &Volume) -> Stage {
 
 fn vitals(survey: &Survey, volume: &Volume) -> Markup {
     let (load, scrub) = (survey.load(volume.id), volume.vitals.scrub.clone().unwrap_or_default());
-    let mut facts = FactList::default();
+    let mut facts = Facts::default();
     facts.add_text(
         "down since",
         &volume

@@ -1,7 +1,7 @@
 //! The tasks that the admin API offers.
 
 use crate::{
-    tasks::{Task, TaskContext, accounts, apply, buckets, keys, status, users},
+    tasks::{Task, TaskContext, accounts, apply, buckets, keys, status, usage, users},
     usage,
 };
 use futures::future::BoxFuture;
@@ -32,7 +32,8 @@ macro_rules! operations {
 }
 
 pub const OPERATIONS: &[Operation] = operations! {
-    status::{GetStatus, GetUsage},
+    status::{GetStatus},
+    usage::{GetUsage},
     accounts::{ListAccounts, GetAccount, CreateAccount, UpdateAccount, DeleteAccount},
     users::{ListUsers, GetUser, CreateUser, UpdateUser, DeleteUser},
     keys::{ListKeys, CreateKey, UpdateKey, DeleteKey},

@@ -3,7 +3,7 @@
 use super::{Task, TaskContext};
 use client::{Client, Error};
 use diagnosis::{BriefReport, Finding, Note, Report, State, Step};
-use model::{AccountName, SYSTEM_ACCOUNT, UsageReport, Worker};
+use model::{SYSTEM_ACCOUNT, UsageReport, Worker};
 use operator::{
     ClientExt,
     health::{self, Census},
@@ -18,9 +18,6 @@ const CENSUS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The timeout for counting the objects: the status matters most when the store is unhealthy.
 const USAGE_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// The accounts and buckets in a report, unless the caller asks for another number.
-const USAGE_ROWS: u32 = 100;
 
 /// Reports the health of the store, as `cairn status` does.
 #[derive(Deserialize, JsonSchema)]
@@ -113,26 +110,4 @@ async fn stored(client: &Client) -> Option<Stored> {
         objects: all.total.current_objects.saturating_sub(system.total.current_objects),
         bytes: all.total.total_bytes().saturating_sub(system.total.total_bytes()),
     })
-}
-
-/// Lists the largest accounts and buckets, with their quotas.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct GetUsage {
-    /// By default the caller's own, or the whole store for a caller without one.
-    pub account: Option<AccountName>,
-    /// The most accounts and buckets to list: 100 by default, and at most 10,000.
-    pub limit: Option<u32>,
-}
-
-impl Task for GetUsage {
-    type View = UsageReport;
-
-    async fn run(self, cx: &TaskContext) -> anyhow::Result<UsageReport> {
-        let limit = self.limit.unwrap_or(USAGE_ROWS);
-        Ok(match self.account.as_ref().or(cx.own_account()) {
-            Some(account) => cx.client.account_usage(account, limit).await?,
-            None => cx.client.cluster().usage(limit).await?,
-        })
-    }
 }

@@ -6,7 +6,7 @@ use crate::{
     command::common::session,
     failure::usage,
     output::{
-        self, Advised, Output, Screen, Table, printable,
+        self, Output, Render, Screen, Table, printable,
         words::{format_bytes, format_count, format_number},
     },
 };
@@ -87,7 +87,7 @@ impl TopView {
     fn text(&self, layout: Layout) -> String {
         let tables = &self.activity.tables;
         let mut sections = vec![
-            Advised { value: (), advice: self.speed.advice.clone() }.text(),
+            self.speed.advice.render(),
             self.totals(),
             self.counts_table("USER AND KEY", &tables.callers, layout, |row| {
                 format::caller(&row.name, &row.key)

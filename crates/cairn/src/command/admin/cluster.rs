@@ -5,7 +5,7 @@ use crate::{
     arguments::{ClusterAction, ClusterCommand},
     command::common::{jobs::JobTotals, readiness, session, waiting},
     failure::Exit,
-    output::{Output, Table, printable, time, words},
+    output::{Output, Render, Table, printable, time, words},
 };
 use client::{Client, admin::NodeId};
 use diagnosis::{

@@ -4,7 +4,7 @@ use crate::{
     arguments::{ConnectionArgs, HealthArgs},
     command::common::{session, waiting},
     failure::Exit,
-    output::{Advised, Output, Table},
+    output::{Advised, Output, Render, Table},
 };
 use client::{Client, Error};
 use diagnosis::{
@@ -170,7 +170,12 @@ async fn check_tolerance(
         None => {
             let advised = Advised { advice: report.advice.clone(), value };
             output.show(&advised, |advised| {
-                format!("{}\n\n{}{}", report.advice.verdict, table(&report.rows()), advised.notes())
+                format!(
+                    "{}\n\n{}{}",
+                    report.advice.verdict,
+                    table(&report.rows()),
+                    advised.advice.notes.render()
+                )
             })?
         }
     }

@@ -4,7 +4,7 @@ use super::{sets, volume::latest_census};
 use crate::{
     arguments::{MemberAction, MemberCommand},
     command::common::{readiness, session, waiting},
-    output::{Output, Table, printable, words},
+    output::{Output, Render, Table, printable, words},
 };
 use client::{
     Error,

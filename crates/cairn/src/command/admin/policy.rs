@@ -4,7 +4,7 @@ use crate::{
     arguments::{PolicyAction, PolicyCommand},
     command::common::{session, unworkable},
     failure::usage,
-    output::{Output, Table, words},
+    output::{Output, Render, Table, words},
 };
 use model::{ClusterMap, Goals, Policy, PolicyName, SmallObjects};
 use operator::ClientExt;

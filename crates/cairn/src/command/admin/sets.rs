@@ -4,7 +4,7 @@ use crate::{
     arguments::{PartitionMoveArgs, SetDrainArgs},
     command::common::waiting,
     config::TimeSpan,
-    output::{Output, Table, printable, words},
+    output::{Output, Render, Table, printable, words},
 };
 use diagnosis::outage::SetOutage;
 use model::{MoveReport, MoveSettings, MoveStage, PartitionId, SetId, SetReport, SetsReport};

@@ -7,8 +7,8 @@ use crate::{
         session,
     },
     output::{
-        Output, Table, printable,
-        words::{format_bytes, format_count, format_duration, format_number},
+        Output, Render,
+        words::{format_bytes, format_count},
     },
 };
 use anyhow::bail;
@@ -16,6 +16,7 @@ use client::{Client, Error};
 use model::{
     AccountName, ContainerName, Sizes, SpaceMeasurement, SpaceReport, SpaceTerm, UsageReport,
 };
+use operate::tasks::usage;
 use operator::{ClientExt, Cluster};
 use serde::Serialize;
 use std::time::Duration;
@@ -115,20 +116,15 @@ impl UsageView {
     }
 
     fn text(&self) -> String {
-        let mut sections = vec![accounts_text(&self.usage), buckets_text(&self.usage)];
-        sections.extend(markers_text(&self.delete_markers));
+        let mut view = usage::view(&self.usage);
+        view.section("").add_all(marker_notes(&self.delete_markers));
         if let Some(space) = &self.space {
-            if let Some(measurement) = &space.measurement {
-                sections.push(measurement_text(measurement, space.time));
-            }
-            sections.push(format!(
-                "The volumes have {} free of {}.\n{}\n",
-                format_bytes(space.free),
-                format_bytes(space.capacity),
-                self.forecast
-            ));
+            view.sections.extend(usage::measurement_view(space).sections);
+            let (free, capacity) = (format_bytes(space.free), format_bytes(space.capacity));
+            view.section("").add(format!("The volumes have {free} free of {capacity}."));
+            view.add(self.forecast.as_str());
         }
-        sections.join("\n")
+        view.render()
     }
 }
 
@@ -152,71 +148,13 @@ async fn count_markers(client: &Client, usage: &UsageReport) -> Vec<BucketMarker
     counted
 }
 
-fn markers_text(buckets: &[BucketMarkers]) -> Option<String> {
-    let mut text = String::new();
+fn marker_notes(buckets: &[BucketMarkers]) -> Vec<String> {
+    let mut notes = Vec::new();
     for BucketMarkers { account, bucket, markers } in buckets {
-        let name = printable(&format!("{account}/{bucket}"));
-        text.extend(markers.text().map(|markers| format!("{name} has {markers}.\n")));
+        notes.extend(markers.text().map(|markers| format!("{account}/{bucket} has {markers}.")));
     }
     if buckets.iter().any(|bucket| !bucket.markers.is_complete) {
-        text += "`cairn bucket du BUCKET` counts all delete markers.\n";
+        notes.push("`cairn bucket du BUCKET` counts all delete markers.".to_owned());
     }
-    (!text.is_empty()).then_some(text)
-}
-
-fn accounts_text(usage: &UsageReport) -> String {
-    let mut table = sizes_table("ACCOUNT");
-    for row in &usage.accounts {
-        table.row(cells(row.sizes, row.quota_bytes, row.account.as_str()));
-    }
-    table.render() + &omitted_text(usage.accounts.len(), usage.account_count)
-}
-
-fn buckets_text(usage: &UsageReport) -> String {
-    let mut table = sizes_table("BUCKET");
-    for row in &usage.buckets {
-        let name = format!("{}/{}", row.account.as_str(), row.bucket.as_str());
-        table.row(cells(row.sizes, row.quota_bytes, &name));
-    }
-    table.render() + &omitted_text(usage.buckets.len(), usage.bucket_count)
-}
-
-fn sizes_table(name: &'static str) -> Table {
-    Table::new(&[">CURRENT", ">OLD VERSIONS", ">UPLOADS", ">TOTAL", ">QUOTA", name])
-}
-
-fn cells(sizes: Sizes, quota: Option<u64>, name: &str) -> [String; 6] {
-    [
-        format_bytes(sizes.current_bytes),
-        format_bytes(sizes.old_bytes),
-        format_bytes(sizes.upload_bytes),
-        format_bytes(sizes.total_bytes()),
-        quota.map_or("-".to_owned(), format_bytes),
-        name.to_owned(),
-    ]
-}
-
-fn omitted_text(listed: usize, count: u64) -> String {
-    match count.saturating_sub(listed as u64) {
-        0 => String::new(),
-        omitted => format!("and {} more; raise --limit to see more\n", format_number(omitted)),
-    }
-}
-
-fn measurement_text(measurement: &SpaceMeasurement, now: u64) -> String {
-    let line = |sign: char, bytes: u64, label: &str| {
-        format!("{sign} {:>9}  {label}\n", format_bytes(bytes))
-    };
-    let age = format_duration(now.saturating_sub(measurement.ended) / 1_000_000);
-    let mut text = format!("From the objects to the disks, measured {age} ago:\n");
-    for term in measurement.terms().iter().filter(|term| term.bytes != 0) {
-        let sign = if term.bytes < 0 { '-' } else { '+' };
-        text += &line(sign, term.bytes.unsigned_abs(), term.label);
-    }
-    text += &line('=', u64::try_from(measurement.sum()).unwrap_or(0), "sum");
-    text += &line(' ', measurement.on_disks, "on the disks");
-    for note in diagnosis::space_notes(measurement) {
-        text += &format!("{note}\n");
-    }
-    text
+    notes
 }

@@ -8,7 +8,7 @@ use crate::{
         session,
     },
     failure::Exit,
-    output::{Output, Table, printable, time, words},
+    output::{Output, Render, Table, printable, time, words},
 };
 use client::Client;
 use diagnosis::{RebuildProgress, leaders, volume_state};

@@ -5,7 +5,7 @@ use crate::{
     command::common::{session, waiting},
     config::TimeSpan,
     failure::{Exit, usage},
-    output::{Output, Table, printable, time},
+    output::{Output, Render, Table, printable, time},
 };
 use client::admin::{Worker, WorkerChange};
 use model::{Administrative, Liveness, Volume};

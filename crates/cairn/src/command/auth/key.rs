@@ -6,7 +6,7 @@ use crate::{
     command::common::{input, local_changes::LocalChanges, missing, session, timestamp},
     credentials,
     failure::usage,
-    output::{Output, Table, printable, time},
+    output::{Output, Render, Table, printable, time},
 };
 use client::{AccessKeyId, AccountName, ContainerName, Credentials, UserName};
 use operate::tasks::{

@@ -3,7 +3,7 @@
 use super::input;
 use crate::{
     arguments::ListArgs,
-    output::{Output, Table},
+    output::{Output, Render, Table},
 };
 use model::{ListedName, Listing, Version};
 use serde::Serialize;

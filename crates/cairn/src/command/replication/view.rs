@@ -3,7 +3,7 @@
 use crate::{
     apply::replication::{describe_selection, selection_text},
     output::{
-        Table, printable,
+        Render, Table, printable,
         time::{format_duration, rfc3339, rfc3339_micros},
         words::{format_count, format_number},
     },

@@ -1,66 +1,66 @@
 //! The busiest keys, buckets and addresses, and the longest requests.
 
-use crate::{
-    format::{format_bytes, format_latency, format_number},
-    links::link,
-    pages::table::{FigureTable, RowLabel},
-};
+use crate::format::{format_bytes, format_latency, format_number};
 use diagnosis::across_accounts;
 use model::activity::{Activity, Counts, RequestRecord, Row, Waits};
+use operate::view::{Table, Target, Value, View};
 use std::cmp::Reverse;
 
 const MAX_LOAD_ROWS: usize = 10;
 const MAX_REQUEST_ROWS: usize = 5;
 
 const LOAD_HEADINGS: &[&str] =
-    &["Requests", "Received", "Sent", "Errors", "99 % within", "Waits for"];
-const REQUEST_HEADINGS: &[&str] = &["Time", "Transferred", "Status", "Waits for"];
+    &["Name", ">Requests", ">Received", ">Sent", ">Errors", ">99 % within", ">Waits for"];
+const REQUEST_HEADINGS: &[&str] = &["Request", ">Time", ">Transferred", ">Status", ">Waits for"];
 
 /// All tables of the page.
-pub fn of(activity: &Activity) -> Vec<FigureTable> {
+pub fn of(activity: &Activity) -> View {
     let tables = &activity.tables;
-    vec![
-        load_table(activity, "Users and keys", &across_accounts(&tables.callers), caller_label),
-        load_table(activity, "Buckets", &tables.buckets, bucket_label),
-        load_table(activity, "Addresses", &across_accounts(&tables.addresses), address_label),
-        request_table("Longest requests in flight", &activity.in_flight),
-        request_table("Slowest finished requests", &tables.slowest),
-    ]
+    let mut view = View::default();
+    view.section("Users and keys").add(load_table(
+        activity,
+        &across_accounts(&tables.callers),
+        caller_label,
+    ));
+    view.section("Buckets").add(load_table(activity, &tables.buckets, bucket_label));
+    view.section("Addresses").add(load_table(
+        activity,
+        &across_accounts(&tables.addresses),
+        address_label,
+    ));
+    view.section("Longest requests in flight").add(request_table(&activity.in_flight));
+    view.section("Slowest finished requests").add(request_table(&tables.slowest));
+    view
 }
 
-fn caller_label(row: &Row) -> RowLabel {
+fn caller_label(row: &Row) -> Value {
     if row.name.is_empty() {
-        return RowLabel::words("anonymous");
+        return Value::from("anonymous");
     }
-    RowLabel::name(&row.name).with_detail(&row.key)
+    Value::name(&row.name).with_detail(&row.key)
 }
 
-fn bucket_label(row: &Row) -> RowLabel {
-    let place = [("account", row.account.as_str()), ("container", row.name.as_str())];
-    RowLabel::name(&row.name).with_link(link("folder", &place)).with_detail(&row.account)
+fn bucket_label(row: &Row) -> Value {
+    let target = Target::Bucket { account: row.account.clone(), bucket: row.name.clone() };
+    Value::name(&row.name).with_target(target).with_detail(&row.account)
 }
 
-fn address_label(row: &Row) -> RowLabel {
+fn address_label(row: &Row) -> Value {
     let address = if row.name.is_empty() { "unknown" } else { row.name.as_str() };
-    RowLabel::name(address)
+    Value::name(address)
 }
 
-fn load_table(
-    activity: &Activity,
-    title: &str,
-    rows: &[Row],
-    label: fn(&Row) -> RowLabel,
-) -> FigureTable {
+fn load_table(activity: &Activity, rows: &[Row], label: fn(&Row) -> Value) -> Table {
     let mut rows = rows.to_vec();
     rows.sort_by_key(|row| Reverse(largest_share(&row.counts, &activity.tables.total)));
     rows.truncate(MAX_LOAD_ROWS);
-    let mut table = FigureTable::new(title, "Name", LOAD_HEADINGS);
+    let mut table = Table::new(LOAD_HEADINGS);
     for row in &rows {
-        table.add(label(row), load_figures(activity, &row.counts));
+        table.named_row(label(row), load_figures(activity, &row.counts));
     }
     let others = activity.tables.others(&rows);
     if others.requests > 0 || others.bytes() > 0 {
-        table.add(RowLabel::words("others"), load_figures(activity, &others));
+        table.named_row(Value::from("others"), load_figures(activity, &others));
     }
     table
 }
@@ -95,8 +95,8 @@ fn errors_text(counts: &Counts) -> String {
     }
 }
 
-fn request_table(title: &str, records: &[RequestRecord]) -> FigureTable {
-    let mut table = FigureTable::new(title, "Request", REQUEST_HEADINGS);
+fn request_table(records: &[RequestRecord]) -> Table {
+    let mut table = Table::new(REQUEST_HEADINGS);
     for record in records.iter().take(MAX_REQUEST_ROWS) {
         let target = join_present(&[&record.bucket, &record.object], "/");
         let request = join_present(&[&record.operation, &target], " ");
@@ -107,7 +107,7 @@ fn request_table(title: &str, records: &[RequestRecord]) -> FigureTable {
             if record.status == 0 { "running".to_owned() } else { record.status.to_string() },
             longest_wait(&record.waits),
         ];
-        table.add(RowLabel::name(&request).with_detail(&sender), figures);
+        table.named_row(Value::name(&request).with_detail(&sender), figures);
     }
     table
 }

@@ -5,7 +5,7 @@ use crate::{
     arguments::{AccountFilter, IdentityArg},
     command::common::missing,
     identity::limits_text,
-    output::{Output, Table},
+    output::{Output, Render, Table},
 };
 use anyhow::Result;
 use client::Client;

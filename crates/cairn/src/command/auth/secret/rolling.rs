@@ -4,7 +4,7 @@ use crate::{
     arguments::SecretFile,
     command::common::session,
     daemon::{SECRET_GAUGE, shell_quote},
-    output::{Output, Table},
+    output::{Output, Render, Table},
     secret,
 };
 use anyhow::Context;

@@ -8,7 +8,7 @@ use crate::{
     command::common::{input, session},
     credentials,
     failure::{chain, usage},
-    output::{Output, Table, printable, time},
+    output::{Output, Render, Table, printable, time},
 };
 use anyhow::Context;
 use client::{

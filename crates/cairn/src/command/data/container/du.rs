@@ -2,7 +2,7 @@
 
 use crate::{
     command::common::input,
-    output::{Output, Table, words},
+    output::{Output, Render, Table, words},
 };
 use client::{Client, requests::FolderSizes};
 use model::{AccountName, Sizes};

@@ -5,7 +5,7 @@ use crate::{
     arguments::ShareArgs,
     command::{common::session, data::object::ObjectContext},
     failure::usage,
-    output::{Table, printable, time::rfc3339_from_seconds},
+    output::{Render, Table, printable, time::rfc3339_from_seconds},
 };
 use client::{Error, admin::NewShareLink};
 use http::Uri;

@@ -3,7 +3,7 @@
 use super::{ObjectContext, locate::SmallObjectView, parse_names};
 use crate::{
     arguments::ObjectArgs,
-    output::{Advised, Table, printable, time, words},
+    output::{Advised, Render, Table, printable, time, words},
 };
 use client::admin::LocatedChunk;
 use model::{ClusterMap, Location, ObjectName, PolicyName, Version, VolumeId};

@@ -3,7 +3,7 @@
 use super::{ObjectContext, parse_names};
 use crate::{
     arguments::LocateArgs,
-    output::{Table, printable, time, words},
+    output::{Render, Table, printable, time, words},
 };
 use client::admin::{ChunkFooter, ChunkState, Located, LocatedChunk, Placed};
 use model::{

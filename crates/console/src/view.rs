@@ -1,0 +1,184 @@
+//! Renders the views of tasks as HTML.
+
+use crate::{
+    format::{capitalize, sentence, timestamp},
+    links::{link, volume_link},
+    markup::{Markup, name, prose},
+};
+use askama::Template;
+use diagnosis::Advice;
+use operate::view::{Block, Content, Facts, Section, Table, Target, Value, View};
+
+/// A part of a view.
+pub trait ToMarkup {
+    fn markup(&self) -> Markup;
+}
+
+fn concat(parts: &[impl ToMarkup]) -> Markup {
+    Markup::from_html(parts.iter().map(|part| part.markup().to_string()).collect())
+}
+
+impl ToMarkup for View {
+    fn markup(&self) -> Markup {
+        concat(&self.sections)
+    }
+}
+
+impl ToMarkup for Section {
+    fn markup(&self) -> Markup {
+        let content = concat(&self.blocks);
+        if self.title.is_empty() || content == Markup::default() {
+            return content;
+        }
+        let title = prose(&self.title);
+        Markup::from_html(format!("<section class=\"panel\"><h2>{title}</h2>{content}</section>\n"))
+    }
+}
+
+impl ToMarkup for Block {
+    fn markup(&self) -> Markup {
+        match self {
+            Self::Text(text) => Markup::from_html(format!("<p>{}</p>", prose(&sentence(text)))),
+            Self::Facts(facts) => facts.markup(),
+            Self::Table(table) => table.markup(),
+            Self::Advice(advice) => advice.markup(),
+        }
+    }
+}
+
+impl ToMarkup for Facts {
+    fn markup(&self) -> Markup {
+        let mut html = String::new();
+        for (label, value) in &self.0 {
+            html += &format!("<dt>{}<dd>{}", prose(&capitalize(label)), value.markup());
+        }
+        Markup::from_html(format!("<dl>{html}</dl>"))
+    }
+}
+
+impl ToMarkup for Advice {
+    fn markup(&self) -> Markup {
+        let render = |text: &str| prose(&sentence(text));
+        let mut html = format!("<p>{}</p>", render(&self.verdict));
+        for note in &self.notes {
+            let step = note.step.as_deref().map(render).unwrap_or_default();
+            html += &format!("<p><span class=\"alert\">{}</span> {step}</p>", render(&note.text));
+        }
+        Markup::from_html(html)
+    }
+}
+
+#[derive(Template)]
+#[template(path = "table.html")]
+struct TableTemplate<'a> {
+    table: &'a Table,
+    class: &'static str,
+}
+
+/// A table without rows is left out.
+impl ToMarkup for Table {
+    fn markup(&self) -> Markup {
+        if self.rows.is_empty() && self.totals.is_empty() {
+            return Markup::default();
+        }
+        let class = if !self.totals.is_empty() {
+            "sum"
+        } else if self.columns.iter().skip(1).all(|column| column.is_figure) {
+            "list figures"
+        } else {
+            "list"
+        };
+        Markup::of(&TableTemplate { table: self, class })
+    }
+}
+
+/// Phones show a column's heading before each cell that is not blank.
+fn is_blank(value: &Value) -> bool {
+    match &value.content {
+        Content::Missing => true,
+        Content::Words(words) => words.is_empty(),
+        Content::Name(_) | Content::Time(_) => false,
+    }
+}
+
+impl ToMarkup for Value {
+    fn markup(&self) -> Markup {
+        let mut html = match &self.content {
+            Content::Missing => String::new(),
+            Content::Words(words) => prose(words).to_string(),
+            Content::Name(text) => name(text).to_string(),
+            Content::Time(micros) => timestamp(*micros),
+        };
+        if self.is_alert {
+            html = format!("<span class=\"alert\">{html}</span>");
+        }
+        if let Some(target) = &self.target {
+            html = format!("<a href=\"{}\">{html}</a>", Markup::attribute(&target_link(target)));
+        }
+        for line in self.parent.iter().chain(&self.detail) {
+            html += &format!("<div class=\"small quiet\">{}</div>", name(line));
+        }
+        Markup::from_html(html)
+    }
+}
+
+fn target_link(target: &Target) -> String {
+    match target {
+        Target::Volume(id) => volume_link("volume", *id),
+        Target::Host(host) => link("host", &[("host", host)]),
+        Target::Bucket { account, bucket } => {
+            link("folder", &[("account", account), ("container", bucket)])
+        }
+        Target::AccountSpace(account) => link("space", &[("account", account)]),
+        Target::BucketSpace { account, bucket, has_old_versions } => {
+            // A deleted folder may hold the most.
+            let deleted = if *has_old_versions { "on" } else { "" };
+            link(
+                "folder",
+                &[
+                    ("account", account),
+                    ("container", bucket),
+                    ("deleted", deleted),
+                    ("sizes", "on"),
+                ],
+            )
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use diagnosis::Note;
+
+    #[test]
+    fn no_text_becomes_markup() {
+        let hostile = "\"'><img src=x>\u{202e}";
+        let target = Target::Bucket { account: hostile.into(), bucket: hostile.into() };
+        let value = Value::name(hostile).with_parent(hostile).with_detail(hostile);
+        let mut facts = Facts::default();
+        facts.add(hostile, value.clone().with_target(target).alert_if(true));
+        let mut table = Table::new(&["Name", "Words"]);
+        table.named_row(value, [hostile]);
+        table.total([hostile]);
+        let notes = vec![Note::new("disk", hostile.into(), hostile.to_owned())];
+        let mut view = View::default();
+        view.section(hostile).add(hostile).add(facts).add(table);
+        let html = view.add(Advice { verdict: hostile.into(), notes }).markup().to_string();
+        assert_eq!(html.matches("&lt;img src=x&gt;").count(), 14, "{html}");
+        assert!(!html.contains("<img") && !html.contains(['\'', '\u{202e}']), "{html}");
+    }
+
+    #[test]
+    fn only_the_programs_own_words_have_commands() {
+        assert_eq!(Value::from("`a`").markup().to_string(), "<code>a</code>");
+        assert_eq!(Value::name("`a`").markup().to_string(), "<bdi>`a`</bdi>");
+    }
+
+    #[test]
+    fn a_panel_with_only_an_empty_table_is_left_out() {
+        let mut view = View::default();
+        view.section("Buckets").add(Table::new(&["Bucket"]));
+        assert_eq!(view.markup(), Markup::default());
+    }
+}
