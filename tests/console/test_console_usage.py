@@ -105,9 +105,9 @@ def test_space_separates_versions_and_uploads_and_is_measured_on_request(store, 
     summary = "123 B in 1 bucket: 20 B of current objects, 100 B of old versions and 3 B of incomplete uploads."
     eventually(lambda: says(admin, "space", summary))
 
-    assert ">on the disks<" not in says(operator, "space", "Measure the disks")
+    assert ">On the disks<" not in says(operator, "space", "Measure the disks")
     assert operator.post("space").status_code == 303
-    eventually(lambda: says(operator, "space", ">on the disks<"))
+    eventually(lambda: says(operator, "space", ">On the disks<"))
 
 
 def test_a_folder_is_sorted_searched_and_measured(main, bucket):

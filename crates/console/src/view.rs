@@ -5,9 +5,8 @@ use crate::{
     links::{link, volume_link},
     markup::{Markup, name, prose},
 };
-use askama::Template;
-use diagnosis::Advice;
-use operate::view::{Block, Content, Facts, Section, Table, Target, Value, View};
+use diagnosis::{Advice, Note};
+use operate::view::{Block, Column, Content, Facts, Section, Table, Target, Value, View};
 
 /// A part of a view.
 pub trait ToMarkup {
@@ -42,6 +41,7 @@ impl ToMarkup for Block {
             Self::Facts(facts) => facts.markup(),
             Self::Table(table) => table.markup(),
             Self::Advice(advice) => advice.markup(),
+            Self::Notes(notes) => concat(notes),
         }
     }
 }
@@ -58,41 +58,76 @@ impl ToMarkup for Facts {
 
 impl ToMarkup for Advice {
     fn markup(&self) -> Markup {
-        let render = |text: &str| prose(&sentence(text));
-        let mut html = format!("<p>{}</p>", render(&self.verdict));
-        for note in &self.notes {
-            let step = note.step.as_deref().map(render).unwrap_or_default();
-            html += &format!("<p><span class=\"alert\">{}</span> {step}</p>", render(&note.text));
-        }
-        Markup::from_html(html)
+        let verdict = prose(&sentence(&self.verdict));
+        Markup::from_html(format!("<p>{verdict}</p>{}", concat(&self.notes)))
     }
 }
 
-#[derive(Template)]
-#[template(path = "table.html")]
-struct TableTemplate<'a> {
-    table: &'a Table,
-    class: &'static str,
+impl ToMarkup for Note {
+    fn markup(&self) -> Markup {
+        let text = prose(&sentence(&self.text));
+        let step = self.step.as_deref().map(|step| prose(&sentence(step))).unwrap_or_default();
+        Markup::from_html(format!("<p><span class=\"alert\">{text}</span> {step}</p>"))
+    }
 }
 
-/// A table without rows is left out.
+/// A table without rows is left out, and so is a column without values.
 impl ToMarkup for Table {
     fn markup(&self) -> Markup {
         if self.rows.is_empty() && self.totals.is_empty() {
             return Markup::default();
         }
+        let has_values = |n: usize| {
+            let rows = self.rows.iter().chain(&self.totals);
+            rows.filter_map(|row| row.get(n)).any(|value| !is_blank(value))
+        };
+        let mut columns = Vec::from_iter(self.columns.iter().enumerate());
+        columns.retain(|(n, column)| *n == 0 || (!column.heading.is_empty() && has_values(*n)));
         let class = if !self.totals.is_empty() {
             "sum"
-        } else if self.columns.iter().skip(1).all(|column| column.is_figure) {
+        } else if columns.iter().skip(1).all(|(_, column)| column.is_figure) {
             "list figures"
         } else {
-            "list"
+            "list mixed"
         };
-        Markup::of(&TableTemplate { table: self, class })
+        let mut html = format!("<table class=\"{class}\"><thead><tr>");
+        for (n, column) in &columns {
+            let class = if column.is_figure && *n > 0 { " class=\"n\"" } else { "" };
+            html += &format!("<th{class}>{}", prose(column.heading));
+        }
+        html += "</thead><tbody>\n";
+        html.extend(self.rows.iter().map(|row| row_html(&columns, row)));
+        html += "</tbody>";
+        if !self.totals.is_empty() {
+            let rows: String = self.totals.iter().map(|row| row_html(&columns, row)).collect();
+            html += &format!("<tfoot>{rows}</tfoot>");
+        }
+        Markup::from_html(html + "</table>")
     }
 }
 
-/// Phones show a column's heading before each cell that is not blank.
+/// `columns` are those to show, each with its index in the row.
+fn row_html(columns: &[(usize, &Column)], row: &[Value]) -> String {
+    let mut html = "<tr>".to_owned();
+    for (n, column) in columns {
+        let mut value = row.get(*n).cloned().unwrap_or_default();
+        if *n == 0 {
+            if let Content::Words(words) = &mut value.content {
+                *words = capitalize(words);
+            }
+            html += &format!("<td class=\"key\">{}", value.markup());
+            continue;
+        }
+        html += if column.is_figure { "<td class=\"n\"" } else { "<td" };
+        // Phones show the heading in the row.
+        if !is_blank(&value) {
+            html += &format!(" data-name=\"{}:\"", Markup::attribute(column.heading));
+        }
+        html += &format!(">{}", value.markup());
+    }
+    html + "\n"
+}
+
 fn is_blank(value: &Value) -> bool {
     match &value.content {
         Content::Missing => true,
@@ -149,7 +184,6 @@ fn target_link(target: &Target) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use diagnosis::Note;
 
     #[test]
     fn no_text_becomes_markup() {
@@ -173,6 +207,18 @@ mod tests {
     fn only_the_programs_own_words_have_commands() {
         assert_eq!(Value::from("`a`").markup().to_string(), "<code>a</code>");
         assert_eq!(Value::name("`a`").markup().to_string(), "<bdi>`a`</bdi>");
+    }
+
+    #[test]
+    fn columns_without_values_or_a_heading_are_left_out() {
+        let mut table = Table::new(&["Name", "Method|", ">Quota", ">In|Received"]);
+        table.row([Some("a"), Some("ec"), None, Some("7")]);
+        table.row(["b"]);
+        let expected = r#"<table class="list figures"><thead><tr><th>Name<th class="n">Received</thead><tbody>
+<tr><td class="key">A<td class="n" data-name="Received:">7
+<tr><td class="key">B<td class="n">
+</tbody></table>"#;
+        assert_eq!(table.markup().to_string(), expected);
     }
 
     #[test]

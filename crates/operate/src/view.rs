@@ -3,7 +3,7 @@
 //! A view has no layout and escapes nothing. The binary renders it for a terminal, and the console as HTML. JSON is the
 //! serde form of the task's result, and not of its view.
 
-use diagnosis::Advice;
+use diagnosis::{Advice, Note};
 use model::VolumeId;
 
 /// A sequence of sections.
@@ -28,6 +28,7 @@ pub enum Block {
     Table(Table),
     /// A verdict, and notes with their next steps.
     Advice(Advice),
+    Notes(Vec<Note>),
 }
 
 impl View {
@@ -83,7 +84,7 @@ impl Facts {
 
     /// Adds a name, unless it is empty.
     pub fn add_name(&mut self, label: &str, name: &str) -> &mut Self {
-        self.add(label, (!name.is_empty()).then(|| Value::name(name)))
+        self.add(label, Value::optional_name(name))
     }
 }
 
@@ -100,18 +101,22 @@ pub struct Table {
 
 #[derive(Debug, Clone, Copy)]
 pub struct Column {
-    /// As a page shows it. A terminal shows it in capitals.
+    /// On a page. Empty for a column that only a terminal has.
     pub heading: &'static str,
+    /// In a terminal, which shows it in capitals. Empty for a column that only a page has.
+    pub short_heading: &'static str,
     /// Figures are aligned right.
     pub is_figure: bool,
 }
 
 impl Table {
-    /// A table with these headings. One that starts with `>` is that of a column of figures.
+    /// A table with these headings. One that starts with `>` is that of a column of figures. `short|long` gives a
+    /// terminal and a page different headings.
     pub fn new(headings: &[&'static str]) -> Self {
-        let column = |heading: &&'static str| match heading.strip_prefix('>') {
-            Some(heading) => Column { heading, is_figure: true },
-            None => Column { heading, is_figure: false },
+        let column = |text: &&'static str| {
+            let headings = text.trim_start_matches('>');
+            let (short_heading, heading) = headings.split_once('|').unwrap_or((headings, headings));
+            Column { heading, short_heading, is_figure: text.starts_with('>') }
         };
         let columns = headings.iter().map(column).collect();
         Self { columns, rows: Vec::new(), totals: Vec::new(), has_long_names: false }
@@ -186,6 +191,11 @@ pub enum Target {
 impl Value {
     pub fn name(name: impl ToString) -> Self {
         Self { content: Content::Name(name.to_string()), ..Self::default() }
+    }
+
+    /// A missing value if the name is empty.
+    pub fn optional_name(name: &str) -> Self {
+        (!name.is_empty()).then(|| Self::name(name)).into()
     }
 
     pub fn time(micros: u64) -> Self {
@@ -266,5 +276,11 @@ impl From<Table> for Block {
 impl From<Advice> for Block {
     fn from(advice: Advice) -> Self {
         Self::Advice(advice)
+    }
+}
+
+impl From<Vec<Note>> for Block {
+    fn from(notes: Vec<Note>) -> Self {
+        Self::Notes(notes)
     }
 }

@@ -31,6 +31,7 @@ impl Render for Block {
             Self::Facts(facts) => facts.render(),
             Self::Table(table) => table.render(),
             Self::Advice(advice) => advice.render(),
+            Self::Notes(notes) => notes.render(),
         }
     }
 }
@@ -51,7 +52,7 @@ impl Render for Facts {
 /// Without rows there is only the heading. Every character counts as one column wide.
 impl Render for Table {
     fn render(&self) -> String {
-        let heading = Vec::from_iter(self.columns.iter().map(|c| c.heading.to_uppercase()));
+        let heading = Vec::from_iter(self.columns.iter().map(|c| c.short_heading.to_uppercase()));
         let mut rows = vec![heading];
         for row in self.rows.iter().chain(&self.totals) {
             let mut cells = Vec::from_iter(row.iter().map(value_text));
@@ -60,6 +61,7 @@ impl Render for Table {
         }
         let mut order = Vec::from_iter(0..self.columns.len());
         order.rotate_left(usize::from(self.has_long_names));
+        order.retain(|n| !self.columns[*n].short_heading.is_empty());
         let mut lines = vec![String::new(); rows.len()];
         for n in order {
             let width = rows.iter().map(|row| row[n].chars().count()).max().unwrap_or(0);
@@ -145,7 +147,8 @@ longer  12345
 
     #[test]
     fn long_names_come_last_and_totals_below() {
-        let mut table = Table::new(&["Bucket", ">Quota"]).with_long_names();
+        let mut table =
+            Table::new(&["Bucket", ">Quota|Limit", "|Only on a page"]).with_long_names();
         table.total(["all", "1"]);
         table.named_row(Value::name("films").with_parent("default"), [None::<String>]);
         assert_eq!(table.render(), "QUOTA  BUCKET\n    -  default/films\n    1  all\n");

@@ -36,8 +36,15 @@ impl Task for GetUsage {
 /// The tables of the accounts and of the buckets.
 pub fn view(usage: &UsageReport) -> View {
     let table = |name| {
-        Table::new(&[name, ">Current", ">Old versions", ">Uploads", ">Total", ">Quota"])
-            .with_long_names()
+        Table::new(&[
+            name,
+            ">Current|Current objects",
+            ">Old versions",
+            ">Uploads|Incomplete uploads",
+            ">Total",
+            ">Quota",
+        ])
+        .with_long_names()
     };
     let mut accounts = table("Account");
     for row in &usage.accounts {
