@@ -3,10 +3,18 @@
 use crate::{
     links::Folder,
     markup::{Markup, name},
+    reply::{self, HandlerResult},
+    request::UserRequest,
     view::ToMarkup,
 };
 use askama::Template;
 use operator::{Topic, advice};
+
+/// Redirects to a page that must show a change to the cluster at once.
+pub async fn show_change(request: &UserRequest, link: &str) -> HandlerResult {
+    request.state.health_cache.invalidate().await;
+    reply::redirect(link)
+}
 
 /// Renders a plan and its warnings in the command line's wording.
 pub fn render_plan(topic: Topic<'_>) -> Markup {

@@ -5,6 +5,7 @@ use crate::{
     format::sentence,
     markup::{Markup, prose},
     navigation::Section,
+    pages::components::show_change,
     reply::{self, HandlerResult},
     request::UserRequest,
     view::ToMarkup,
@@ -122,6 +123,5 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
         return Err(ConsoleError::new(ErrorKind::Conflict, message));
     }
     cluster.set_goal(&plan).await?;
-    request.state.health_cache.invalidate().await;
-    reply::redirect("redundancy")
+    show_change(request, "redundancy").await
 }

@@ -2,22 +2,19 @@
 
 use crate::{
     failure::{ConsoleError, Result},
-    format::{format_bytes, format_count, sentence, timestamp},
+    format::{format_bytes, format_count, sentence},
     links::{link, volume_link},
     markup::{Markup, name, prose},
     navigation::Section,
-    pages::components::render_plan,
+    pages::components::{render_plan, show_change},
     reply::{self, HandlerResult},
     request::UserRequest,
     view::ToMarkup,
 };
 use askama::Template;
-use client::{
-    ErrorKind,
-    admin::{Administrative, Liveness, Volume, VolumeId},
-};
-use diagnosis::{RebuildProgress, VolumeName, leaders, volume_state};
-use operate::view::Facts;
+use client::admin::{Administrative, Liveness, Volume, VolumeId};
+use diagnosis::{VolumeName, volume_state};
+use operate::tasks::volumes;
 use operator::{Survey, Topic};
 
 #[derive(Template)]
@@ -60,32 +57,13 @@ struct RebuildPage {
 }
 
 fn requested_volume<'a>(request: &UserRequest, survey: &'a Survey) -> Result<&'a Volume> {
-    let id = VolumeId(request.required("volume")?);
-    survey
-        .map
-        .volume(id)
-        .ok_or_else(|| ConsoleError::new(ErrorKind::NotFound, &format!("there is no volume {id}")))
+    Ok(volumes::find(&survey.map, VolumeId(request.required("volume")?))?)
 }
 
 /// Renders the page.
 pub async fn show(request: &UserRequest) -> HandlerResult {
     let survey = &request.cluster_snapshot().await?.survey;
     let volume = requested_volume(request, survey)?;
-    let drive = volume.standing.drive.clone().unwrap_or_default();
-    let mut disk = Facts::default();
-    disk.add_name("location", volume.location.as_str())
-        .add_name("serial number", &drive.serial)
-        .add_name("model", &drive.model)
-        .add_name(
-            if volume.liveness == Liveness::Up { "path" } else { "last seen at" },
-            &drive.path,
-        )
-        .add_name("server", &volume.address)
-        .add_name("class", &volume.class().map(ToString::to_string).unwrap_or_default())
-        .add_text(
-            "free space",
-            &format!("{} of {}", format_bytes(volume.free), format_bytes(volume.capacity)),
-        );
     let volume_name = VolumeName::new(&survey.map, volume);
     let serial = volume_name.drive.as_ref().map(|drive| drive.serial.as_str());
     let page = VolumePage {
@@ -109,26 +87,22 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         shares_disk: volume_name.shares_disk,
         serial: serial.filter(|serial| !serial.is_empty()).map(name),
         replacement: volume_name.replacement_step().map(|step| prose(&sentence(&step))),
-        disk: disk.markup(),
-        vitals: vitals(survey, volume),
+        disk: volumes::disk_facts(volume).markup(),
+        vitals: volumes::status_facts(volume, Some(survey), survey.time).markup(),
     };
     reply::page(Section::Volumes, &format!("Volume {}", volume.id), &page)
 }
 
 fn stage(survey: &Survey, volume: &Volume) -> Stage {
     let (id, load) = (volume.id, survey.load(volume.id));
-    let is_empty = survey.is_exact() && survey.can_spare(id);
+    let is_empty = volumes::is_removable(survey, id);
     match (volume.administrative, volume.liveness) {
         _ if !volume.exists() => Stage::Empty,
         (Administrative::Out, _) if is_empty => Stage::Empty,
         (Administrative::Out, _) => {
-            let partitions: Vec<_> =
-                survey.map.partitions.iter().map(|partition| partition.id).collect();
-            let rebuild = RebuildProgress::of(id, &partitions, &leaders(&survey.nodes));
-            let progress = if rebuild.is_done() {
-                "a redundancy scan is verifying the result".to_owned()
-            } else {
-                rebuild.progress()
+            let progress = match volumes::rebuild_progress(&survey.map, volume, &survey.nodes) {
+                Some(rebuild) if !rebuild.is_done() => rebuild.progress(),
+                _ => "a redundancy scan is verifying the result".to_owned(),
             };
             Stage::Rebuilding { progress }
         }
@@ -147,45 +121,6 @@ fn stage(survey: &Survey, volume: &Volume) -> Stage {
             }
         }
     }
-}
-
-fn vitals(survey: &Survey, volume: &Volume) -> Markup {
-    let (load, scrub) = (survey.load(volume.id), volume.vitals.scrub.clone().unwrap_or_default());
-    let mut facts = Facts::default();
-    facts.add_text(
-        "down since",
-        &volume
-            .standing
-            .down_since
-            .filter(|_| volume.liveness == Liveness::Down)
-            .map(timestamp)
-            .unwrap_or_default(),
-    );
-    facts.add_text("error", volume.trouble.as_deref().unwrap_or_default());
-    if survey.uncounted() == 0 {
-        facts.add_text(
-            "Cairn's data",
-            &format!("{}, {}", format_count(load.chunks, "chunk"), format_bytes(load.bytes)),
-        );
-    }
-    if volume.liveness == Liveness::Up {
-        let slow = if volume.vitals.slow { ", far more than on the others" } else { "" };
-        facts.add_text(
-            "read or sync latency",
-            &format!("{:.1} ms{slow}", volume.vitals.latency_micros as f64 / 1000.0),
-        );
-        facts.add_text(
-            "last full scrub",
-            &scrub
-                .read_since
-                .map_or("none yet".to_owned(), |since| format!("started {}", timestamp(since))),
-        );
-        facts.add_text(
-            "damaged",
-            &format!("{} in the last scrub", format_count(scrub.damaged, "chunk")),
-        );
-    }
-    facts.markup()
 }
 
 /// Renders the plan of a rebuild, for confirmation.
@@ -220,6 +155,5 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
         "rebuild" => cluster.rebuild_volume(id, request.query.has("force")).await?,
         _ => return Err(ConsoleError::invalid("the form has no valid action")),
     }
-    request.state.health_cache.invalidate().await;
-    reply::redirect(&volume_link("volume", id))
+    show_change(request, &volume_link("volume", id)).await
 }

@@ -2,16 +2,21 @@
 
 use crate::{
     format::{format_bytes, used_percent},
-    links::{link, volume_link},
-    markup::{Markup, name},
+    markup::Markup,
     navigation::Section,
-    pages::components::render_plan,
+    pages::components::{render_plan, show_change},
     reply::{self, HandlerResult},
     request::UserRequest,
+    view::ToMarkup,
 };
 use askama::Template;
-use client::admin::{Administrative, Liveness, Volume, Worker, WorkerChange};
+use client::admin::{Administrative, Liveness, Volume, Worker};
 use diagnosis::volume_state;
+use model::Right;
+use operate::{
+    tasks::{volumes, workers},
+    view::{Table, Target, Value},
+};
 use operator::{Survey, Topic};
 
 #[derive(Template)]
@@ -25,56 +30,39 @@ struct VolumesPage {
 
 #[derive(Template)]
 #[template(path = "volume_table.html")]
-struct VolumeTable(Vec<VolumeRow>);
-
-struct VolumeRow {
-    id: String,
-    link: String,
-    host: Markup,
-    host_link: String,
-    disk: Markup,
-    state: String,
-    is_risk: bool,
-    /// The bytes of the chunks in use; unknown until every partition has a census.
-    stored: String,
-    /// The usage of the whole file system, which may hold other files too.
-    used: String,
-}
+struct VolumeTable(Markup);
 
 /// Renders a table of volumes, sorted by host.
-pub fn table(survey: &Survey, volumes: &mut dyn Iterator<Item = &Volume>) -> Markup {
-    let mut volumes: Vec<_> = volumes.filter(|volume| volume.exists()).collect();
-    volumes.sort_by_key(|volume| (volume.location.host(), volume.id));
-    let is_counted = survey.uncounted() == 0;
-    let row = |volume: &Volume| VolumeRow {
-        id: volume.id.to_string(),
-        link: volume_link("volume", volume.id),
-        host: name(volume.location.host()),
-        host_link: link("host", &[("host", volume.location.host())]),
-        disk: name(volume.location.as_str().rsplit('.').next().unwrap_or_default()),
-        state: volume_state(volume) + if volume.vitals.slow { ", slow" } else { "" },
-        is_risk: volume.administrative != Administrative::Out
-            && (volume.liveness == Liveness::Down || volume.vitals.slow),
-        stored: if is_counted {
-            format_bytes(survey.load(volume.id).bytes)
-        } else {
-            "unknown".to_owned()
-        },
-        used: format!(
-            "{} % of {}",
-            used_percent(volume.capacity, volume.free),
-            format_bytes(volume.capacity)
-        ),
-    };
-    Markup::of(&VolumeTable(volumes.into_iter().map(row).collect()))
+pub fn table(survey: &Survey, listed: &[Volume]) -> Markup {
+    let mut listed: Vec<_> = listed.iter().filter(|volume| volume.exists()).collect();
+    listed.sort_by_key(|volume| (volume.location.host(), volume.id));
+    let mut table =
+        Table::new(&["Volume", "Host", "Disk", "State", ">Cairn's data", ">Disk usage"]);
+    for volume in listed {
+        let host = volume.location.host();
+        let state = volume_state(volume) + if volume.vitals.slow { ", slow" } else { "" };
+        let is_risk = volume.administrative != Administrative::Out
+            && (volume.liveness == Liveness::Down || volume.vitals.slow);
+        let load = volumes::counted_load(survey, volume.id);
+        let used = used_percent(volume.capacity, volume.free);
+        table.row([
+            Value::from(format!("Volume {}", volume.id)).with_target(Target::Volume(volume.id)),
+            Value::name(host).with_target(Target::Host(host.to_owned())),
+            Value::name(volume.location.as_str().rsplit('.').next().unwrap_or_default()),
+            Value::from(state).alert_if(is_risk),
+            load.map_or("unknown".to_owned(), |load| format_bytes(load.bytes)).into(),
+            format!("{used} % of {}", format_bytes(volume.capacity)).into(),
+        ]);
+    }
+    Markup::of(&VolumeTable(table.markup()))
 }
 
 /// Renders the page.
 pub async fn show(request: &UserRequest) -> HandlerResult {
     let survey = &request.cluster_snapshot().await?.survey;
-    let rebalance = (survey.uncounted() == 0).then(|| survey.rebalance_plan());
+    let rebalance = volumes::rebalance_plan(survey).ok();
     let volumes = VolumesPage {
-        table: table(survey, &mut survey.map.volumes.iter()),
+        table: table(survey, &survey.map.volumes),
         would_move: rebalance.is_some_and(|rebalance| rebalance.bytes > 0 || rebalance.crowded > 0),
         rebalance: rebalance.map(|rebalance| render_plan(Topic::Rebalance(&rebalance))),
     };
@@ -83,10 +71,13 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
 
 /// Starts a rebalance.
 pub async fn rebalance(request: &UserRequest) -> HandlerResult {
-    request
-        .cluster()
-        .set_worker(Worker::Moves, WorkerChange { run: true, ..WorkerChange::default() })
-        .await?;
-    request.state.health_cache.invalidate().await;
-    reply::redirect("work")
+    // The metadata nodes reject a user who is no operator, and write the audit line.
+    if request.may(Right::Cluster)
+        && request.may_see_cluster()
+        && let Ok(snapshot) = request.cluster_snapshot().await
+    {
+        volumes::rebalance_plan(&snapshot.survey)?;
+    }
+    workers::start_pass(&request.cluster(), Worker::Moves).await?;
+    show_change(request, "work").await
 }

@@ -5,12 +5,14 @@ use crate::{
     format::{format_duration, sentence},
     markup::{Markup, prose},
     navigation::Section,
+    pages::components::show_change,
     reply::{self, HandlerResult},
     request::UserRequest,
 };
 use askama::Template;
 use client::admin::{VolumeId, Worker, WorkerChange};
 use model::Unit;
+use operate::tasks::workers;
 use operator::WorkerHealth;
 
 /// The unit of the field for a rate in bytes.
@@ -66,8 +68,7 @@ fn row(health: &WorkerHealth, now: u64) -> WorkerRow {
         purpose: purpose(worker),
         state: health.state(now),
         is_paused: health.paused_until.is_some(),
-        // A pass of the `Moves` worker is a rebalance, which is started from its plan instead.
-        has_passes: worker.can_run() && worker != Worker::Moves,
+        has_passes: worker.can_run() && workers::check_can_run(worker).is_ok(),
         permille: health.permille,
         detail: details.into_iter().flatten().collect::<Vec<_>>().join("; "),
         error: health.trouble.as_deref().map(prose),
@@ -108,16 +109,18 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
         "pause" => change.pause_seconds = Some(request.required("seconds")?),
         "resume" => change.pause_seconds = Some(0),
         "rate" => change.rate = Some(rate(request, worker)?),
-        "run" => change.run = true,
-        "allow" => {
-            cluster.allow_garbage(VolumeId(request.required("volume")?)).await?;
+        "run" => {
+            workers::check_can_run(worker)?;
             change.run = true;
+        }
+        "allow" => {
+            workers::allow_garbage(&cluster, &[VolumeId(request.required("volume")?)]).await?;
+            return show_change(request, "work").await;
         }
         _ => return Err(ConsoleError::invalid("the form has no valid action")),
     }
     cluster.set_worker(worker, change).await?;
-    request.state.health_cache.invalidate().await;
-    reply::redirect("work")
+    show_change(request, "work").await
 }
 
 /// The form's rate; `None` selects the default.

@@ -11,6 +11,8 @@ pub mod keys;
 pub mod status;
 pub mod usage;
 pub mod users;
+pub mod volumes;
+pub mod workers;
 
 use client::Client;
 use gateway::GatewayEnv;

@@ -1,16 +1,14 @@
 //! `cairn garbage`: lists the orphan chunks of a volume, or allows reconciliation to delete them.
 
-use super::{
-    volume::{existing_ids, find_volume},
-    worker,
-};
+use super::volume::existing_ids;
 use crate::{
     arguments::{GarbageAction, GarbageCommand},
     command::common::session,
     output::{Output, printable, words},
 };
-use client::admin::{Garbage, VolumeId, Worker};
+use client::admin::{Garbage, VolumeId};
 use futures::TryStreamExt;
+use operate::tasks::{volumes, workers};
 use operator::{ClientExt, Cluster};
 use serde_json::json;
 
@@ -19,7 +17,7 @@ pub async fn run(command: GarbageCommand, output: Output) -> anyhow::Result<()> 
     let cluster = client.cluster();
     match command.action {
         GarbageAction::List { volume } => {
-            let volume = find_volume(&*cluster.map().await?, VolumeId(volume))?.id;
+            let volume = volumes::find(&*cluster.map().await?, VolumeId(volume))?.id;
             list(&cluster, volume, output).await
         }
         GarbageAction::Allow { volumes } => {
@@ -29,10 +27,7 @@ pub async fn run(command: GarbageCommand, output: Output) -> anyhow::Result<()> 
 }
 
 async fn allow(cluster: &Cluster, volumes: &[VolumeId], output: Output) -> anyhow::Result<()> {
-    for volume in volumes {
-        cluster.allow_garbage(*volume).await?;
-    }
-    worker::request_pass(cluster, Worker::Comparison, None, output).await?;
+    workers::allow_garbage(cluster, volumes).await?;
     for volume in volumes {
         let message = format!(
             "started a comparison of metadata and disks, which may delete all orphan chunks \

@@ -10,6 +10,7 @@ use crate::{
 };
 use client::admin::{VolumeId, Worker};
 use model::Administrative;
+use operate::tasks::volumes;
 use operator::{ClientExt, Cluster, Survey, Topic};
 
 pub async fn drain(
@@ -57,12 +58,7 @@ pub async fn rebalance(command: RebalanceCommand, output: Output) -> anyhow::Res
     let RebalanceCommand { access, options } = command;
     let cluster = session::open(&access, output).await?.cluster();
     let survey = cluster.count_without_waking(waiting::CENSUS_TIMEOUT).await?;
-    if survey.uncounted() > 0 {
-        let message =
-            "the redundancy scan has not finished yet: try again, or see `cairn cluster health`";
-        return Err(model::Error::unavailable(message).into());
-    }
-    let plan = survey.rebalance_plan();
+    let plan = volumes::rebalance_plan(&survey)?;
     output.show(&Advised::new(plan, Topic::Rebalance(&plan)), Advised::text)?;
     if options.plan {
         return Ok(Exit::Ok);

@@ -34,9 +34,9 @@ const COUNT_TIMEOUT: Duration = Duration::from_secs(5);
 const ESTIMATE_AFTER: Duration = Duration::from_secs(10);
 
 /// The progress of a rebuild.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Default, Serialize)]
 struct RebuildView {
-    volume: VolumeId,
+    volume: u32,
     /// Whether all chunks found on the volume, and all other queued repairs, are rebuilt.
     done: bool,
     /// Thousandths of the metadata that have been searched for the volume's chunks.
@@ -197,26 +197,7 @@ impl RebuildView {
 
     /// The view of a rebuild with unknown progress.
     fn new(volume: VolumeId) -> Self {
-        Self {
-            volume,
-            done: false,
-            searched: 0,
-            found: 0,
-            left: 0,
-            more_left: false,
-            waiting: 0,
-            active: 0,
-            repaired: 0,
-            repaired_bytes: 0,
-            bytes_per_second: 0,
-            failed: 0,
-            without_target: 0,
-            unreadable: 0,
-            paused: None,
-            waits_for: None,
-            trouble: None,
-            estimate: None,
-        }
+        Self { volume: volume.0, ..Self::default() }
     }
 }
 

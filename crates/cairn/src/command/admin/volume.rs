@@ -8,11 +8,13 @@ use crate::{
         session,
     },
     failure::Exit,
-    output::{Output, Render, Table, printable, time, words},
+    identity::now_micros,
+    output::{Output, Render, Table, words},
 };
 use client::Client;
-use diagnosis::{RebuildProgress, leaders, volume_state};
-use model::{Administrative, ClusterMap, ErrorKind, Liveness, Load, Subject, Volume, VolumeId};
+use diagnosis::{RebuildProgress, volume_state};
+use model::{Administrative, ClusterMap, Liveness, Load, Volume, VolumeId};
+use operate::{tasks::volumes, view::Facts};
 use operator::{ClientExt, Survey};
 use serde::Serialize;
 use std::time::Duration;
@@ -26,14 +28,12 @@ pub async fn run(command: VolumeCommand, output: Output) -> anyhow::Result<Exit>
         }
         VolumeAction::Show { volume } => {
             let map = client.cluster().map().await?;
-            let volume = std::slice::from_ref(find_volume(&map, VolumeId(volume))?);
+            let volume = std::slice::from_ref(volumes::find(&map, VolumeId(volume))?);
             let survey = latest_census(&client).await;
             for view in volume_views(&client, &map, volume).await {
                 let load = survey.as_ref().map(|survey| survey.load(view.volume.id));
-                let is_removable = survey
-                    .as_ref()
-                    .is_some_and(|survey| survey.is_exact() && survey.can_spare(view.volume.id));
-                output.show(&VolumeDetails { view, load, is_removable }, text)?;
+                let text = details(&view, survey.as_ref(), now_micros(&client)).render();
+                output.show(&VolumeDetails { view, load }, |_| text)?;
             }
         }
         VolumeAction::Lock { volumes } => {
@@ -123,40 +123,26 @@ struct VolumeDetails<'a> {
     view: VolumeView<'a>,
     /// The stored chunks and bytes, not I/O load. Null without a census.
     load: Option<Load>,
-    #[serde(skip)]
-    is_removable: bool,
 }
 
 /// Adds rebuild progress to volumes. Every user may list volumes, but only operators may read the progress.
 async fn volume_views<'a>(
     client: &Client,
     map: &ClusterMap,
-    volumes: &'a [Volume],
+    listed: &'a [Volume],
 ) -> Vec<VolumeView<'a>> {
-    let is_out = |volume: &Volume| volume.administrative == Administrative::Out;
-    // `exists()` is false for a removed volume, which stays in the map for a while.
-    let needs_no_rebuild =
-        |volume: &Volume| !volume.exists() || (volume.liveness == Liveness::Up && !is_out(volume));
-    let reports = match volumes.iter().all(needs_no_rebuild) {
-        true => None,
-        false => client.cluster().status().await.ok(),
+    let mut nodes = None;
+    if listed.iter().any(volumes::may_be_lost)
+        && let Ok(reports) = client.cluster().status().await
+    {
+        nodes = Some(Vec::from_iter(reports.into_iter().filter_map(|report| report.status.ok())));
+    }
+    let view = |volume: &'a Volume| VolumeView {
+        volume,
+        kind: &volume.standing.kind,
+        rebuild: nodes.as_ref().and_then(|nodes| volumes::rebuild_progress(map, volume, nodes)),
     };
-    let leaders = reports
-        .as_ref()
-        .map(|reports| leaders(reports.iter().filter_map(|report| report.status.as_ref().ok())));
-    let partitions: Vec<_> = map.partitions.iter().map(|partition| partition.id).collect();
-    let view = |volume: &'a Volume| {
-        let rebuild =
-            leaders.as_ref().map(|leaders| RebuildProgress::of(volume.id, &partitions, leaders));
-        // A volume that is down counts as lost once any partition has finished searching for its chunks.
-        let is_lost = |r: &RebuildProgress| is_out(volume) || r.searching < partitions.len();
-        VolumeView {
-            volume,
-            kind: &volume.standing.kind,
-            rebuild: rebuild.filter(|r| !needs_no_rebuild(volume) && is_lost(r)),
-        }
-    };
-    volumes.iter().map(view).collect()
+    listed.iter().map(view).collect()
 }
 
 /// The new administrative state of a volume.
@@ -169,14 +155,7 @@ struct VolumeStateView {
 /// Checks that all volumes exist before any is changed.
 pub async fn existing_ids(client: &Client, volumes: Vec<u32>) -> anyhow::Result<Vec<VolumeId>> {
     let map = client.cluster().map().await?;
-    volumes.into_iter().map(|volume| Ok(find_volume(&map, VolumeId(volume))?.id)).collect()
-}
-
-pub fn find_volume(map: &ClusterMap, id: VolumeId) -> anyhow::Result<&Volume> {
-    map.volume(id).ok_or_else(|| {
-        let message = format!("there is no volume {id}; see `cairn volume list`");
-        anyhow::Error::new(model::Error::new(ErrorKind::NotFound, Subject::Volume, message))
-    })
+    volumes.into_iter().map(|volume| Ok(volumes::find(&map, VolumeId(volume))?.id)).collect()
 }
 
 /// The volume's score for new chunks, which is not known while it is down.
@@ -220,48 +199,12 @@ fn table(volumes: &[VolumeView<'_>]) -> String {
     table.render() + if errors.is_empty() { "" } else { "\n" } + &errors
 }
 
-/// The optional lines of a volume's details.
-fn details(volume: &Volume, load: Option<Load>, is_removable: bool) -> String {
-    let chunks = load.map(|Load { chunks, bytes }| match (volume.administrative, chunks) {
-        (Administrative::Draining, _) if is_removable => "none left: safe to remove".to_owned(),
-        (Administrative::Draining, _) => format!("{chunks} left, {}", words::format_bytes(bytes)),
-        _ => format!("{chunks} in use, {}", words::format_bytes(bytes)),
-    });
-    let class = volume.class().map(ToString::to_string);
-    let disk = volume.standing.drive.as_ref().map(|drive| {
-        let fields = [&drive.path, &drive.model, &drive.serial].map(String::as_str);
-        let known = Vec::from_iter(fields.into_iter().filter(|field| !field.is_empty())).join(", ");
-        if volume.liveness == Liveness::Up { known } else { format!("last seen at {known}") }
-    });
-    let read_since = volume.vitals.scrub.as_ref().and_then(|scrub| scrub.read_since);
-    let scrub_text = read_since.map(|since| {
-        let started = time::rfc3339_from_seconds(since / 1_000_000);
-        format!("the last complete pass started {started}")
-    });
-    let lines =
-        [("class", class), ("disk", disk), ("chunks", chunks), ("scrub", scrub_text)].into_iter();
-    lines.filter_map(|(label, text)| Some(format!("{label:<10}{}\n", printable(&text?)))).collect()
-}
-
-fn text(
-    VolumeDetails { view: VolumeView { volume, rebuild, .. }, load, is_removable }: &VolumeDetails<
-        '_,
-    >,
-) -> String {
-    let rebuild = rebuild.as_ref().map(|r| format!("rebuild   {}\n", r.progress()));
-    format!(
-        "volume    {}\nstate     {}\nscore     {}\nfree      {} ({})\ncapacity  {} ({})\n\
-         location  {}\naddress   {}\nidentity  {}\n{}",
-        volume.id,
-        volume_state(volume),
-        score(volume),
-        volume.free,
-        words::format_bytes(volume.free),
-        volume.capacity,
-        words::format_bytes(volume.capacity),
-        volume.location,
-        volume.address,
-        volume.identity,
-        details(volume, *load, *is_removable) + &rebuild.unwrap_or_default(),
-    ) + &volume.trouble.as_ref().map_or(String::new(), |message| format!("error     {message}\n"))
+fn details(view: &VolumeView<'_>, survey: Option<&Survey>, now: u64) -> Facts {
+    let volume = view.volume;
+    let mut facts = Facts::default();
+    facts.add("volume", volume.id.to_string()).add("state", volume_state(volume));
+    facts.0.extend(volumes::disk_facts(volume).0);
+    facts.0.extend(volumes::status_facts(volume, survey, now).0);
+    facts.add("rebuild", view.rebuild.as_ref().map(RebuildProgress::progress));
+    facts
 }

@@ -4,11 +4,12 @@ use crate::{
     arguments::{WorkerAction, WorkerCommand, WorkerSettings},
     command::common::{session, waiting},
     config::TimeSpan,
-    failure::{Exit, usage},
+    failure::Exit,
     output::{Output, Render, Table, printable, time},
 };
 use client::admin::{Worker, WorkerChange};
 use model::{Administrative, Liveness, Volume};
+use operate::tasks::workers;
 use operator::{ClientExt, Cluster, Survey, WorkerHealth};
 
 pub async fn run(command: WorkerCommand, output: Output) -> anyhow::Result<Exit> {
@@ -16,13 +17,8 @@ pub async fn run(command: WorkerCommand, output: Output) -> anyhow::Result<Exit>
     let (survey, selected_worker) = match command.action {
         WorkerAction::List => (cluster.survey().await?, None),
         WorkerAction::Set(settings) => (set(&cluster, &settings).await?, Some(settings.worker)),
-        WorkerAction::Run { worker: Worker::Moves, .. } => {
-            return Err(usage!("to start the moves worker, run `cairn rebalance`"));
-        }
         WorkerAction::Run { worker, wait } => {
-            if worker == Worker::Reencode || Worker::IN_GATEWAYS.contains(&worker) {
-                return Err(usage!("the {worker} worker starts by itself when it has work"));
-            }
+            workers::check_can_run(worker)?;
             let survey = request_pass(&cluster, worker, wait, output).await?;
             if wait.is_some() && worker == Worker::Comparison {
                 check_no_volume_skipped(&survey)?;
@@ -107,8 +103,7 @@ pub async fn request_pass(
         Worker::Backup => Some(cluster.survey().await?.worker(worker).proof),
         _ => None,
     };
-    let setting =
-        cluster.set_worker(worker, WorkerChange { run: true, ..Default::default() }).await?;
+    let setting = workers::start_pass(cluster, worker).await?;
     let with_request = |mut survey: Survey| {
         survey.settings.set(worker, setting);
         survey
