@@ -1,10 +1,9 @@
 //! The activity page: the verdict and the tables of `cairn top`, and graphs of the last hour.
 
 mod graph;
-mod tables;
 
 use crate::{
-    format::{format_bytes, format_count, format_latency, format_number, sentence},
+    format::{format_bytes, format_latency, format_number, sentence},
     markup::{Markup, prose},
     navigation::Section,
     pages::scope::ReportScope,
@@ -13,12 +12,15 @@ use crate::{
     view::ToMarkup,
 };
 use askama::Template;
-use diagnosis::{SpeedCause, SpeedReport};
+use diagnosis::{SpeedCause, SpeedReport, across_accounts};
 use graph::{Figure, Graph};
 use model::activity::Counts;
+use operate::tasks::activity::{self, Layout, Order};
 
 /// The span of the verdict and the tables, as in `cairn top`.
 const WINDOW_SECONDS: u32 = 15;
+
+const LAYOUT: Layout = Layout { order: Order::AnyLoad, rows: 10 };
 
 const FIGURES: [Figure; 4] = [
     Figure {
@@ -55,8 +57,7 @@ struct ActivityPage {
     notes: Vec<SpeedNote>,
     graphs: Vec<Graph>,
     /// The span and the totals of the tables.
-    totals: String,
-    is_complete: bool,
+    totals: Markup,
     tables: Markup,
 }
 
@@ -72,25 +73,18 @@ struct SpeedNote {
 pub async fn show(request: &UserRequest) -> HandlerResult {
     let scope = ReportScope::of(request, "Activity")?;
     let cluster = request.cluster();
-    let activity = cluster.activity(scope.account.as_ref(), WINDOW_SECONDS, true).await?;
+    let mut activity = cluster.activity(scope.account.as_ref(), WINDOW_SECONDS, true).await?;
     let speed = cluster.speed(&activity).await;
-    let total = &activity.tables.total;
+    // A caller or an address gets one row, whichever accounts it uses.
+    activity.tables.callers = across_accounts(&activity.tables.callers);
+    activity.tables.addresses = across_accounts(&activity.tables.addresses);
     let page = ActivityPage {
         scope,
         verdict: prose(&sentence(&speed.advice.verdict)),
         notes: notes(&speed),
         graphs: FIGURES.iter().map(|figure| Graph::new(figure, &activity.history)).collect(),
-        totals: format!(
-            "In the last {}: {}, {}, {} not found, {} received, {} sent.",
-            format_count(activity.millis.div_ceil(1000), "second"),
-            format_count(total.requests, "request"),
-            format_count(total.errors(), "error"),
-            format_number(total.misses),
-            format_bytes(total.received_bytes),
-            format_bytes(total.sent_bytes),
-        ),
-        is_complete: activity.is_complete(),
-        tables: tables::of(&activity).markup(),
+        totals: prose(&sentence(&activity::totals(&activity))),
+        tables: activity::tables(&activity, LAYOUT).markup(),
     };
     reply::page(Section::Activity, "Activity", &page)
 }

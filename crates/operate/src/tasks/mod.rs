@@ -4,6 +4,7 @@
 //! The comments of requests and results are the descriptions in the OpenAPI document.
 
 pub mod accounts;
+pub mod activity;
 pub mod apply;
 pub mod bucket_key;
 pub mod buckets;

@@ -1,6 +1,5 @@
 //! The commands that show requests.
 
-mod format;
 pub mod top;
 pub mod trace;
 

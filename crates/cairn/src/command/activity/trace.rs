@@ -1,6 +1,6 @@
 //! `cairn trace`.
 
-use super::{format, selected_account};
+use super::selected_account;
 use crate::{
     arguments::{StatusRange, TraceCommand},
     command::common::session,
@@ -14,6 +14,7 @@ use model::{
     AccountName,
     activity::{RequestRecord, TraceBatch, TraceFilter},
 };
+use operate::tasks::activity;
 use operator::ClientExt;
 use serde_json::{Value, json};
 use std::{io, num::NonZeroUsize};
@@ -21,7 +22,7 @@ use std::{io, num::NonZeroUsize};
 pub async fn run(command: TraceCommand, output: Output) -> anyhow::Result<()> {
     let client = session::open(&command.scope.access, output).await?;
     let filter = filter(&command, selected_account(&command.scope, &client).await?);
-    let start = format!("tracing {}; press Ctrl-C to stop", format::scope(&filter.account));
+    let start = format!("tracing {}; press Ctrl-C to stop", activity::scope(&filter.account));
     let mut trace = client.cluster().trace(filter);
     let mut batch = trace.next_batch().await?;
     notify(output, &json!({"started": true}), &start)?;
@@ -95,14 +96,26 @@ fn line(record: &RequestRecord) -> String {
         "{}  {}  {:>6} {:<8}  in {:>8}  out {:>8}  {}  {}  {} {}  {}",
         rfc3339_micros(record.started),
         outcome.trim_end(),
-        format::duration(record.waits.total()),
-        format::longest_wait(&record.waits),
+        activity::duration(record.waits.total()),
+        activity::longest_wait(&record.waits).unwrap_or("-"),
         format_bytes(record.received_bytes),
         format_bytes(record.sent_bytes),
-        format::or_dash(&record.address),
-        format::caller(&record.user, &record.key),
+        or_dash(&record.address),
+        caller(&record.user, &record.key),
         record.protocol,
         record.operation,
-        format::resource(record),
+        or_dash(&activity::resource(record)),
     )
+}
+
+fn caller(user: &str, key: &str) -> String {
+    match (user, key) {
+        ("", _) => "(anonymous)".to_owned(),
+        (_, "") => user.to_owned(),
+        _ => format!("{user} {key}"),
+    }
+}
+
+fn or_dash(text: &str) -> &str {
+    if text.is_empty() { "-" } else { text }
 }
