@@ -1,7 +1,7 @@
 //! Renders the views of tasks as HTML.
 
 use crate::{
-    format::{capitalize, sentence, timestamp},
+    format::{capitalize, precise_timestamp, sentence, timestamp},
     links::{link, volume_link},
     markup::{Markup, name, prose},
 };
@@ -132,7 +132,7 @@ fn is_blank(value: &Value) -> bool {
     match &value.content {
         Content::Missing => true,
         Content::Words(words) => words.is_empty(),
-        Content::Name(_) | Content::Time(_) => false,
+        Content::Name(_) | Content::Time(_) | Content::ExactTime(_) => false,
     }
 }
 
@@ -143,6 +143,7 @@ impl ToMarkup for Value {
             Content::Words(words) => prose(words).to_string(),
             Content::Name(text) => name(text).to_string(),
             Content::Time(micros) => timestamp(*micros),
+            Content::ExactTime(micros) => precise_timestamp(*micros),
         };
         if self.is_alert {
             html = format!("<span class=\"alert\">{html}</span>");

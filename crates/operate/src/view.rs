@@ -167,6 +167,8 @@ pub enum Content {
     Name(String),
     /// Microseconds since 1970.
     Time(u64),
+    /// A time that a user may pass to a rewind, so a terminal prints its microseconds too.
+    ExactTime(u64),
 }
 
 /// Something that has a page in the console.
@@ -200,6 +202,10 @@ impl Value {
 
     pub fn time(micros: u64) -> Self {
         Self { content: Content::Time(micros), ..Self::default() }
+    }
+
+    pub fn exact_time(micros: u64) -> Self {
+        Self { content: Content::ExactTime(micros), ..Self::default() }
     }
 
     pub fn with_parent(self, parent: &str) -> Self {

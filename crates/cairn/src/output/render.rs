@@ -113,6 +113,7 @@ fn value_text(value: &Value) -> String {
         Content::Missing => "-".to_owned(),
         Content::Words(text) | Content::Name(text) => text.clone(),
         Content::Time(micros) => time::rfc3339(*micros),
+        Content::ExactTime(micros) => time::rfc3339_micros(*micros),
     };
     if let Some(parent) = &value.parent {
         text = format!("{parent}/{text}");

@@ -3,7 +3,7 @@
 use crate::{
     bucket::{Scope, UserBucket},
     failure::{AtField, ConsoleError, Result},
-    format::{format_bytes, format_count, sentence},
+    format::sentence,
     links::Folder,
     markup::{Markup, name},
     navigation::Section,
@@ -16,9 +16,9 @@ use askama::Template;
 use client::{AccessKeyId, Error};
 use http::StatusCode;
 use jiff::{Timestamp, civil::DateTime, tz::Offset};
-use model::{Action, Subject, VersionId};
-use operate::view::Facts;
-use operator::{ClientExt, RewindReport};
+use model::{Action, Subject};
+use operate::tasks::rewind;
+use operator::ClientExt;
 use std::time::Duration;
 
 const ROUND_DURATION: Duration = Duration::from_secs(10);
@@ -48,25 +48,12 @@ struct RewindPage {
     is_applied: bool,
     is_incomplete: bool,
     has_changes: bool,
-    counts: Markup,
-    lists: Vec<ObjectList>,
+    counts: Option<Markup>,
+    /// The objects of the last round that need a look.
+    lists: Markup,
     warnings: Vec<String>,
     /// The link to the next round, if objects remain.
     next_round: Option<String>,
-}
-
-/// The first objects of the last round that one count includes, each with a remark.
-struct ObjectList {
-    heading: &'static str,
-    is_problem: bool,
-    objects: Vec<(Markup, Markup)>,
-    total: u64,
-}
-
-impl ObjectList {
-    fn has_more(&self) -> bool {
-        self.total > self.objects.len() as u64
-    }
 }
 
 /// The refusal of a rewind to a time of which versions were deleted permanently.
@@ -142,6 +129,7 @@ pub async fn run(request: &UserRequest) -> HandlerResult {
     fields.extend(report.applied.then(|| ("apply", "yes".to_owned())));
     fields.extend(accepts_loss.then(|| ("accept_loss", "yes".to_owned())));
     let after = report.continue_after.as_ref().map(|name| name.as_str());
+    let counts = rewind::counts(&report);
     let page = RewindPage {
         crumbs: crumbs(folder.parent_of(&folder.prefix).breadcrumbs()),
         title: name(format!("{}/{}", folder.container, folder.prefix).trim_end_matches('/')),
@@ -153,8 +141,8 @@ pub async fn run(request: &UserRequest) -> HandlerResult {
         is_applied: report.applied,
         is_incomplete: report.incomplete,
         has_changes: report.restored > 0 || report.marked > 0,
-        counts: counts(&report),
-        lists: lists(&report),
+        counts: (!counts.0.is_empty()).then(|| counts.markup()),
+        lists: rewind::lists(&report, MAX_LISTED_OBJECTS).markup(),
         warnings: report.warnings.iter().map(|warning| sentence(warning)).collect(),
         next_round: after.map(|after| {
             let fields = fields.iter().map(|(field, value)| (*field, value.as_str()));
@@ -165,84 +153,16 @@ pub async fn run(request: &UserRequest) -> HandlerResult {
     reply::page(Section::Files, "Rewind", &page)
 }
 
-fn counts(report: &RewindReport) -> Markup {
-    let objects = |count: u64| format_count(count, "object");
-    let restored = format!("{}, {}", objects(report.restored), format_bytes(report.restored_bytes));
-    let mut counts = Facts::default();
-    counts
-        .add_text("earlier version", &restored)
-        .add_text("delete marker", &objects(report.marked))
-        .add_text("unchanged", &objects(report.unchanged));
-    if report.key.is_some() {
-        counts
-            .add_text("written later by others, and kept", &objects(report.kept))
-            .add_text("old version changed in place", &objects(report.edited))
-            .add_text("writer unknown", &objects(report.unattributed));
-    } else {
-        counts.add_text("written meanwhile, and skipped", &objects(report.skipped));
-    }
-    counts.add_text("cannot be rewound", &objects(report.failed)).markup()
-}
-
-fn lists(report: &RewindReport) -> Vec<ObjectList> {
-    let failed = report.failures.iter().map(|it| (name(it.object.as_str()), name(&it.reason)));
-    let kept = report.kept_objects.iter().map(|it| (name(it.object.as_str()), name(&it.writer)));
-    let edited = report.edited_objects.iter().map(|it| {
-        let id = s3::version::text(VersionId::Number(it.version));
-        (name(it.object.as_str()), name(&format!("version {id}")))
-    });
-    let concurrent =
-        report.concurrent_objects.iter().map(|it| (name(it.object.as_str()), name(&it.reason)));
-    let irreversible = report.irreversible.iter().map(|it| {
-        let object = it.last_object.as_ref().map_or("(bucket)", |object| object.as_str());
-        (name(object), name(&it.reason))
-    });
-    let lists = [
-        ObjectList {
-            heading: "Irreversible changes, each with its last object",
-            is_problem: true,
-            objects: irreversible.collect(),
-            total: report.irreversible.len() as u64,
-        },
-        ObjectList {
-            heading: "Changed during the rewind",
-            is_problem: true,
-            objects: concurrent.take(MAX_LISTED_OBJECTS).collect(),
-            total: report.concurrent,
-        },
-        ObjectList {
-            heading: "Cannot be rewound",
-            is_problem: true,
-            objects: failed.take(MAX_LISTED_OBJECTS).collect(),
-            total: report.failed,
-        },
-        ObjectList {
-            heading: "The key's changes to these old versions stay",
-            is_problem: true,
-            objects: edited.take(MAX_LISTED_OBJECTS).collect(),
-            total: report.edited,
-        },
-        ObjectList {
-            heading: "Kept, because somebody else wrote later",
-            is_problem: false,
-            objects: kept.take(MAX_LISTED_OBJECTS).collect(),
-            total: report.kept,
-        },
-    ];
-    lists.into_iter().filter(|list| list.total > 0).collect()
-}
-
 async fn refuse(request: &UserRequest, folder: Folder, to: u64, reason: &str) -> HandlerResult {
     let lost = request.client().lost_history(&folder.account, &folder.container).await?;
     let key = request.text("key").to_owned();
-    let gap =
-        if key.is_empty() { lost.iter().find(|period| period.contains(&to)) } else { lost.last() };
+    let gap_end = rewind::gap_end(&lost, to, !key.is_empty()).map(exact);
     let page = RefusalPage {
         crumbs: crumbs(folder.parent_of(&folder.prefix).breadcrumbs()),
         to: exact(to),
         key,
         reason: sentence(reason),
-        gap_end: gap.map(|period| exact(period.end)),
+        gap_end,
         folder,
     };
     Ok(reply::page(Section::Files, "Rewind", &page)?.with_status(StatusCode::CONFLICT))

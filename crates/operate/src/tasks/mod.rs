@@ -9,6 +9,7 @@ pub mod apply;
 pub mod bucket_key;
 pub mod buckets;
 pub mod keys;
+pub mod rewind;
 pub mod status;
 pub mod usage;
 pub mod users;

@@ -6,12 +6,13 @@ use crate::{
     daemon::shell_quote,
     failure::Exit,
     identity::now_micros,
-    output::{Output, printable, words},
+    output::{Output, Render, printable, words},
 };
 use client::{Client, Error};
 use jiff::Timestamp;
-use model::{AccountName, ObjectName, Subject};
-use operator::{ClientExt, IrreversibleChange, RewindReport};
+use model::{AccountName, Subject};
+use operate::tasks::rewind;
+use operator::{ClientExt, RewindReport};
 use parking_lot::Mutex;
 use std::time::{Duration, Instant};
 
@@ -52,13 +53,8 @@ pub async fn run(
         Ok(report) => report,
         Err(Error::Conflict(mut refusal)) if refusal.subject == Subject::Object => {
             let lost = client.lost_history(account, &container).await.unwrap_or_default();
-            let gap = match args.key {
-                Some(_) => lost.last(),
-                None => lost.iter().find(|period| period.contains(&to)),
-            };
-            if let Some(period) = gap {
-                refusal.message +=
-                    &format!(". The gap in its history ends at {}", exact(period.end));
+            if let Some(end) = rewind::gap_end(&lost, to, args.key.is_some()) {
+                refusal.message += &format!(". The gap in its history ends at {}", exact(end));
             }
             let began = began.map(|began| format!(" --began {}", exact(began))).unwrap_or_default();
             refusal.message +=
@@ -113,8 +109,16 @@ fn text(report: &RewindReport, command: &str, is_continued: bool) -> String {
             exact(report.to),
             printable(key.as_str())
         ),
-        _ => format!("{title} {}{scope}{limit}:\n{}", exact(report.to), counts(report)),
+        _ => format!(
+            "{title} {}{scope}{limit}:\n{}",
+            exact(report.to),
+            rewind::counts(report).render()
+        ),
     };
+    let lists = rewind::lists(report, usize::MAX).render();
+    if !lists.is_empty() {
+        text += &format!("\n{lists}\n");
+    }
     text.extend(report.warnings.iter().map(|warning| format!("note: {warning}\n")));
     if report.restored + report.marked == 0 {
         return text + "No object changes.";
@@ -129,53 +133,6 @@ fn text(report: &RewindReport, command: &str, is_continued: bool) -> String {
         }
         false => format!("{text}Apply: {command} --to {to} --apply"),
     }
-}
-
-/// A line for each count that is not zero, with the objects that the report lists for that count.
-fn counts(report: &RewindReport) -> String {
-    let row = |label: &str, count: u64, detail: &str| match count {
-        0 => String::new(),
-        _ => format!("  {label:19}{}{detail}\n", words::format_count(count, "object")),
-    };
-    let item = |object: &ObjectName, detail: &str| {
-        format!("    {}: {}\n", printable(object.as_str()), printable(detail))
-    };
-    let bytes = format!(", {}", words::format_bytes(report.restored_bytes));
-    let mut text = row("earlier version", report.restored, &bytes);
-    text += &row("delete marker", report.marked, "");
-    text += &row("unchanged", report.unchanged, "");
-    text += &row("skipped", report.skipped, ", written after the rewind began");
-    text += &row("kept", report.kept, ", written by somebody else after the key");
-    for kept in &report.kept_objects {
-        text += &item(&kept.object, &kept.writer);
-    }
-    text += &row("cannot be rewound", report.failed, "");
-    for failure in &report.failures {
-        text += &item(&failure.object, &failure.reason);
-    }
-    text +=
-        &row("changed in place", report.edited, ": some of the key's changes to old versions stay");
-    for edited in &report.edited_objects {
-        text += &item(&edited.object, &format!("version {}", edited.version));
-    }
-    text += &row("writer unknown", report.unattributed, "");
-    text += &row("changed meanwhile", report.concurrent, "");
-    for changed in &report.concurrent_objects {
-        text += &item(&changed.object, &changed.reason);
-    }
-    text.extend(report.irreversible.iter().map(irreversible_row));
-    text
-}
-
-fn irreversible_row(change: &IrreversibleChange) -> String {
-    let mut row = format!("  irreversible       {}", printable(&change.reason));
-    if let Some(date) = change.last_date {
-        row += &format!(", until {}", exact(date));
-    }
-    if let Some(object) = &change.last_object {
-        row += &format!("; last object: {}", printable(object.as_str()));
-    }
-    row + "\n"
 }
 
 /// A time with its fraction of a second.
