@@ -7,7 +7,7 @@ use crate::{
     links::Folder,
     markup::{Markup, name, prose},
     navigation::Section,
-    pages::confirm,
+    pages::{components::show_change, confirm},
     reply::{self, HandlerResult},
     request::UserRequest,
     view::ToMarkup,
@@ -19,8 +19,7 @@ use client::{
     types::Method,
 };
 use model::{BACKUPS_CONTAINER, Goals, Right};
-use operate::view::Facts;
-use operator::GoalStatus;
+use operate::{tasks::policies, view::Facts};
 
 /// The maximum number of backups listed.
 const MAX_BACKUPS: u32 = 10;
@@ -30,7 +29,8 @@ const MAX_BACKUPS: u32 = 10;
 struct ClusterPage {
     nodes: Vec<NodeRow>,
     backups: Vec<(String, String)>,
-    policies: Vec<(PolicyName, String, String)>,
+    policies: Markup,
+    policy_names: Vec<PolicyName>,
     facts: Markup,
 }
 
@@ -43,7 +43,8 @@ struct NodeRow {
 /// Renders the page.
 pub async fn show(request: &UserRequest) -> HandlerResult {
     let (snapshot, cluster) = (request.cluster_snapshot().await?, request.cluster());
-    let (map, goals) = (&snapshot.survey.map, snapshot.survey.goal_statuses());
+    let map = &snapshot.survey.map;
+    let (_, goals) = request.gateway_client().map_and_goals().await?;
     let (members, levels, sets) = tokio::join!(
         Box::pin(cluster.members()),
         Box::pin(cluster.levels(&[])),
@@ -101,7 +102,8 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     let page = ClusterPage {
         nodes: members?.nodes.into_iter().map(node).collect(),
         backups: Box::pin(backups(request)).await?,
-        policies: map.policies.iter().map(|policy| policy_row(map, &goals, policy)).collect(),
+        policies: policies::table(map, &goals).markup(),
+        policy_names: map.policies.iter().map(|policy| policy.name.clone()).collect(),
         facts: facts.markup(),
     };
     reply::page(Section::Cluster, "Cluster", &page)
@@ -132,26 +134,6 @@ async fn backups(request: &UserRequest) -> Result<Vec<(String, String)>> {
             )
         })
         .collect())
-}
-
-fn policy_row(
-    map: &ClusterMap,
-    goals: &[GoalStatus],
-    policy: &Policy,
-) -> (PolicyName, String, String) {
-    if let Some(goal) = goals.iter().find(|goal| goal.replaces.contains(&policy.name)) {
-        return (policy.name.clone(), String::new(), format!("replaced by {}", goal.policy));
-    }
-    let method = diagnosis::words::format_method(policy.method)
-        + &diagnosis::words::former_code(&policy.name, policy.method);
-    let (class, width) = (map.classes.get(&policy.name), policy.method.width());
-    let volume_count = map.pool(class).iter().filter(|volume| volume.exists()).count();
-    let notes = [
-        (policy.name == map.default_policy).then(|| "default".to_owned()),
-        class.map(|class| format!("class {class}")),
-        (width > volume_count).then(|| format!("needs {width} volumes, {volume_count} exist")),
-    ];
-    (policy.name.clone(), method, notes.into_iter().flatten().collect::<Vec<_>>().join("; "))
 }
 
 fn check_usable(map: &ClusterMap, goals: &Goals, policy: &Policy, is_new: bool) -> Result<()> {
@@ -206,6 +188,5 @@ pub async fn set_policy(request: &UserRequest) -> HandlerResult {
         }
     }
     cluster.set_policy(policy, !is_new).await?;
-    request.state.health_cache.invalidate().await;
-    reply::redirect("cluster")
+    show_change(request, "cluster").await
 }

@@ -6,7 +6,6 @@ use crate::{
     links::volume_link,
     markup::{Markup, prose},
     navigation::Section,
-    pages::replication::SourceRow,
     reply::{self, HandlerResult},
     request::UserRequest,
     sign::sign,
@@ -15,9 +14,12 @@ use crate::{
 };
 use askama::Template;
 use client::admin::{Administrative, Liveness, Worker};
-use diagnosis::{PolicyRow, Report, note_heading};
+use diagnosis::{Report, note_heading};
 use model::{Capacity, clock::is_future};
-use operate::view::Facts;
+use operate::{
+    tasks::{policies, replication},
+    view::{Facts, View},
+};
 use operator::{Note, Survey};
 
 #[derive(Template)]
@@ -39,8 +41,8 @@ struct HealthPage {
     tasks: Vec<NoteItem>,
     /// The notes that only describe how the cluster is set up.
     setup: Vec<NoteItem>,
-    policies: Vec<PolicyRow>,
-    sources: Vec<SourceRow>,
+    policies: Markup,
+    sources: Option<Markup>,
     workers: Vec<WorkerItem>,
     facts: Markup,
 }
@@ -84,6 +86,10 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     for note in notes.clone().filter(|note| note.is_routine()) {
         facts.add_text(note_heading(note.label), &note.text);
     }
+    let mut redundancy = View::default();
+    redundancy
+        .section("Redundancy by storage policy")
+        .add(policies::redundancy_table(safety.rows()));
     let headline = safety.headline();
     let page = HealthPage {
         sign: sign(&headline),
@@ -99,8 +105,8 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         }),
         tasks: safety.tasks().map(|note| note_item(survey, note)).collect(),
         setup: setup.map(|note| note_item(survey, note)).collect(),
-        policies: safety.rows(),
-        sources: sources.iter().map(SourceRow::new).collect(),
+        policies: redundancy.markup(),
+        sources: (!sources.is_empty()).then(|| replication::table(sources, &[]).markup()),
         workers: workers(survey),
         facts: facts.markup(),
     };

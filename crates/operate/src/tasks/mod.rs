@@ -9,6 +9,8 @@ pub mod apply;
 pub mod bucket_key;
 pub mod buckets;
 pub mod keys;
+pub mod policies;
+pub mod replication;
 pub mod rewind;
 pub mod status;
 pub mod usage;

@@ -7,9 +7,8 @@ use crate::{
     output::{Advised, Output, Render, Table},
 };
 use client::{Client, Error};
-use diagnosis::{
-    Finding, Kind, Note, Objection, PolicyRow, Report, State, Step, daemon_findings, domain,
-};
+use diagnosis::{Finding, Kind, Note, Objection, Report, State, Step, daemon_findings, domain};
+use operate::{tasks::policies, view::View};
 use operator::{
     ClientExt, Cluster, Health, LostObject, StopVerdict, Survey, Topic, Verdict,
     health::{Census, collect, complete},
@@ -169,14 +168,11 @@ async fn check_tolerance(
         }
         None => {
             let advised = Advised { advice: report.advice.clone(), value };
-            output.show(&advised, |advised| {
-                format!(
-                    "{}\n\n{}{}",
-                    report.advice.verdict,
-                    table(&report.rows()),
-                    advised.advice.notes.render()
-                )
-            })?
+            let mut view = View::of(report.advice.verdict.as_str());
+            let table = policies::redundancy_table(report.rows());
+            view.section("").add_all((!table.rows.is_empty()).then_some(table));
+            view.section("").add(report.advice.notes.clone());
+            output.show(&advised, |_| view.render())?
         }
     }
     let has_unchecked_disks = !report.health.counted
@@ -395,23 +391,4 @@ pub async fn quick_verdict(client: &Client, options: &str) -> (String, Option<St
 
 fn unknown_verdict(error: &Error) -> String {
     format!("It is not known whether all objects are readable: {error}")
-}
-
-/// The table of policies, followed by a blank line; empty if there are no rows.
-fn table(rows: &[PolicyRow]) -> String {
-    if rows.is_empty() {
-        return String::new();
-    }
-    let mut table =
-        Table::new(&["POLICY", "ENCODING", "REDUNDANCY", "VOLUME FAILURES", "HOST FAILURES"]);
-    for row in rows.iter().cloned() {
-        table.row([
-            row.policy,
-            row.encoding,
-            row.redundancy,
-            row.volume_failures,
-            row.host_failures,
-        ]);
-    }
-    table.render() + "\n"
 }

@@ -4,9 +4,10 @@ use crate::{
     arguments::{PolicyAction, PolicyCommand},
     command::common::{session, unworkable},
     failure::usage,
-    output::{Output, Render, Table, words},
+    output::{Output, Render},
 };
-use model::{ClusterMap, Goals, Policy, PolicyName, SmallObjects};
+use model::{Policy, PolicyName, SmallObjects};
+use operate::tasks::policies;
 use operator::ClientExt;
 use serde::Serialize;
 
@@ -39,7 +40,7 @@ pub async fn run(command: PolicyCommand, output: Output) -> anyhow::Result<()> {
                     replaced_by: Some(goals.resolve(&p.name)).filter(|name| **name != p.name),
                 })
                 .collect();
-            output.list(&views, |views| table(views, &map, &goals))?;
+            output.list(&views, |_| policies::table(&map, &goals).render())?;
         }
         PolicyAction::Set {
             policy,
@@ -96,37 +97,4 @@ pub async fn run(command: PolicyCommand, output: Output) -> anyhow::Result<()> {
         }
     }
     Ok(())
-}
-
-fn table(views: &[PolicyView<'_>], map: &ClusterMap, goals: &Goals) -> String {
-    let mut table = Table::new(&["POLICY", "METHOD", ">CHUNK", "SMALL OBJECTS", "NOTE"]);
-    for PolicyView { policy, default, class, replaced_by } in views {
-        if let Some(name) = replaced_by {
-            let note = format!("{}replaced by {name}", if *default { "default; " } else { "" });
-            table.row([policy.name.as_str(), "", "", "", &note].map(str::to_owned));
-            continue;
-        }
-        let volume_count = map.pool(*class).iter().filter(|v| v.exists()).count();
-        let chunk = u64::from(policy.chunk_blocks) * model::BLOCK_BYTES;
-        let small = policy.small.as_ref();
-        let small = small.map(|s| format!("up to {}: {}", words::format_bytes(s.bytes), s.policy));
-        let mut notes = Vec::new();
-        if *default {
-            notes.push("default".to_owned());
-        }
-        notes.extend(class.map(|class| format!("class {class}")));
-        notes.extend(goals.covering(&policy.name).map(|goal| format!("goal: {}", goal.failures)));
-        let width = policy.method.width();
-        if width > volume_count {
-            notes.push(format!("needs {width} volumes, has {volume_count}"));
-        }
-        table.row([
-            policy.name.to_string(),
-            policy.method.to_string(),
-            words::format_bytes(chunk),
-            small.unwrap_or_default(),
-            notes.join("; "),
-        ]);
-    }
-    table.render()
 }

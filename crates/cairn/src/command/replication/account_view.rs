@@ -1,12 +1,14 @@
 //! The state of an account's mirror, as text and JSON.
 
 use super::view::StatusView;
+use crate::output::Render;
 use crate::output::{printable, time::rfc3339};
 use client::admin::Replications;
 use model::{
     ContainerName, SYSTEM_ACCOUNT,
     sites::{AccountMirror, MirrorRole},
 };
+use operate::{tasks::replication::list_view, view::View};
 use serde::Serialize;
 
 /// An account's mirror at this site.
@@ -38,6 +40,8 @@ pub struct AccountView {
     /// What the command has done, or with --plan would do.
     steps: Vec<String>,
     buckets: Vec<StatusView>,
+    #[serde(skip)]
+    table: View,
 }
 
 impl AccountView {
@@ -60,6 +64,7 @@ impl AccountView {
             kept: Vec::new(),
             local_changes: Vec::new(),
             steps,
+            table: list_view(&buckets.sources, &buckets.replicas),
             buckets: sources.chain(buckets.replicas.iter().map(StatusView::of_replica)).collect(),
         }
     }
@@ -111,7 +116,7 @@ impl AccountView {
         lines.extend(self.kept.iter().map(kept_objects_text));
         let mut text: String = lines.iter().map(|line| printable(line) + "\n").collect();
         if self.steps.is_empty() && !self.buckets.is_empty() {
-            text = text + "\n" + &StatusView::table(&self.buckets);
+            text = text + "\n" + &self.table.render();
         }
         text
     }

@@ -8,11 +8,12 @@ use crate::{
     arguments::AccountArgs,
     command::common::missing,
     command::common::session,
-    output::{Output, printable},
+    output::{Output, Render, printable},
 };
 use anyhow::{Result, ensure};
 use client::Client;
 use model::{AccountName, ChangesQuery};
+use operate::tasks::replication::list_view;
 use operator::ClientExt;
 use sites::orders::activity;
 use std::time::Duration;
@@ -28,7 +29,7 @@ pub async fn list(
     let sources = all.sources.iter().map(StatusView::of_source);
     let views: Vec<_> = sources.chain(all.replicas.iter().map(StatusView::of_replica)).collect();
     missing::check_account(client, views.is_empty().then_some(account)).await?;
-    output.list(&views, StatusView::table)?;
+    output.list(&views, |_| list_view(&all.sources, &all.replicas).render())?;
     if session::is_operator(client) {
         let number = (!lists_cluster).then(|| model::AccountNumber::of(account));
         // A policy may deny this call.
