@@ -6,12 +6,12 @@ use crate::{
     daemon::external_secret,
     failure::Exit,
     output::{
-        Output, printable,
+        Output, Render,
         words::{format_bytes, format_count},
     },
 };
 use client::{Client, Credentials};
-use diagnosis::{Note, State, note_heading};
+use diagnosis::{Note, State};
 use model::AccountName;
 use operate::tasks::{
     Task, TaskContext,
@@ -138,11 +138,10 @@ fn secret_file(access: &ConnectionArgs) -> Option<PathBuf> {
         .or_else(|| Some(data.join("secret")).filter(|file| crate::secret::exists(file)))
 }
 
-fn line(heading: &str, text: &str) -> String {
-    format!("{heading:<9} {}\n", printable(text))
+fn line(heading: &'static str, text: &str) -> String {
+    note_lines(&Note::new(heading, text.to_owned(), None))
 }
 
 fn note_lines(note: &Note) -> String {
-    let step = note.step.as_ref().map(|step| line("", &format!("next: {step}")));
-    line(note_heading(note.label), &note.text) + &step.unwrap_or_default()
+    std::slice::from_ref(note).render()
 }

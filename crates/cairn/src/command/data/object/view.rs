@@ -2,7 +2,7 @@
 
 use crate::{
     command::{common::locks, data::account::properties_text},
-    output::{printable, time, words},
+    output::{Render, time, words},
 };
 use cipher::KeyId;
 use gateway::resolve::{self, IndirectKind};
@@ -10,6 +10,7 @@ use model::{
     AccountName, ContainerName, Encryption, KeyHolder, KmsKey, Method, Object, ObjectEntry,
     Properties, VersionId,
 };
+use operate::view::{Facts, Value};
 use serde::Serialize;
 
 /// An object version, for `--json`: its listing entry, its ETag, and its account and container.
@@ -76,28 +77,21 @@ pub fn format_pairs(pairs: &Properties) -> String {
     pairs.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" ")
 }
 
-/// The lines that only some versions have: parts, owner, expiry, lock and tags.
-fn optional_lines(entry: &ObjectEntry) -> String {
-    let mut lines = Vec::new();
-    lines.extend(entry.parts.map(|parts| ("parts", parts.count.to_string())));
-    lines.extend(entry.owner.as_ref().map(|owner| ("owner", printable(owner.as_str()))));
-    lines.extend(entry.current_since.map(|at| ("current", format!("since {}", time::rfc3339(at)))));
-    lines.extend(
-        entry
-            .current_until
-            .map(|at| ("current", format!("until {}", time::rfc3339_from_seconds(at)))),
-    );
+/// Adds the facts that only some versions have: parts, owner, expiry, lock and tags.
+fn add_optional_facts(facts: &mut Facts, entry: &ObjectEntry) {
     let is_delayed = entry.lock.expiry(entry.delete_at) != entry.delete_at;
     let suffix = if is_delayed { ", but not before its lock expires" } else { "" };
-    lines.extend(
-        entry
-            .delete_at
-            .map(|at| ("expires", format!("{}{suffix}", time::rfc3339_from_seconds(at)))),
-    );
-    lines.extend(locks::version_phrases(entry.lock).into_iter().map(|phrase| ("lock", phrase)));
-    let tags = entry.tags.as_ref().filter(|tags| !tags.is_empty());
-    lines.extend(tags.map(|tags| ("tags", printable(&format_pairs(tags)))));
-    lines.iter().map(|(name, value)| format!("{name:12}{value}\n")).collect()
+    let until = entry.current_until.map(time::rfc3339_from_seconds);
+    facts
+        .add("parts", entry.parts.map(|parts| parts.count.to_string()))
+        .add("owner", entry.owner.as_ref().map(|owner| owner.as_str()))
+        .add("current", entry.current_since.map(|at| format!("since {}", time::rfc3339(at))))
+        .add("current", until.map(|time| format!("until {time}")))
+        .add("expires", entry.delete_at.map(|at| time::rfc3339_from_seconds(at) + suffix));
+    for phrase in locks::version_phrases(entry.lock) {
+        facts.add("lock", phrase);
+    }
+    facts.add_name("tags", &entry.tags.as_ref().map(format_pairs).unwrap_or_default());
 }
 
 /// A listing entry, for `--json`.
@@ -152,30 +146,27 @@ impl<'a> ObjectView<'a> {
         let null = if *null_version { ", the null version" } else { "" };
         let kind = self.kind.map_or(String::new(), |kind| format!(", a {kind}"));
         let method = self.method.map_or(String::new(), |method| format!(" ({method})"));
-        let encryption = self.encryption.as_ref().map_or(String::new(), |view| {
-            let key = view.kms_key.as_ref().map(|key| format!(", key {}", printable(key)));
-            format!("encryption  {} ({}){}\n", view.kind, view.cipher, key.unwrap_or_default())
+        let encryption = self.encryption.as_ref().map(|view| {
+            let key = view.kms_key.as_ref().map(|key| format!(", key {key}"));
+            format!("{} ({}){}", view.kind, view.cipher, key.unwrap_or_default())
         });
         let drained = if entry.drained { " (drained: its data is deleted)" } else { "" };
-        format!(
-            "object      {}{kind}\nbucket      {}\naccount     {}\nversion     {}{state}{null}\n\
-             s3 version  {}\nsize        {} ({})\netag        {}\nmime type   {}\npolicy      {}{method}\n\
-             content id  {}{drained}\ncreated     {}\nmodified    {}\n{encryption}{}{}",
-            printable(self.object),
-            printable(self.container),
-            printable(self.account),
-            entry.version,
-            printable(&self.version_id),
-            entry.size,
-            words::format_bytes(entry.size),
-            etag.as_deref().unwrap_or("unknown"),
-            printable(&entry.mime_type),
-            entry.policy,
-            entry.content,
-            time::rfc3339(entry.created),
-            time::rfc3339(entry.modified),
-            optional_lines(entry),
-            properties_text(self.properties),
-        )
+        let mut facts = Facts::default();
+        facts
+            .add("object", format!("{}{kind}", self.object))
+            .add("bucket", self.container)
+            .add("account", self.account)
+            .add("version", format!("{}{state}{null}", entry.version))
+            .add("s3 version", self.version_id.as_str())
+            .add("size", format!("{} ({})", entry.size, words::format_bytes(entry.size)))
+            .add("etag", etag.as_deref().unwrap_or("unknown"))
+            .add("mime type", Value::name(&entry.mime_type))
+            .add("policy", format!("{}{method}", entry.policy))
+            .add("content id", format!("{}{drained}", entry.content))
+            .add("created", Value::time(entry.created))
+            .add("modified", Value::time(entry.modified))
+            .add("encryption", encryption);
+        add_optional_facts(&mut facts, entry);
+        facts.render() + &properties_text(self.properties)
     }
 }
