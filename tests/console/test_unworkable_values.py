@@ -91,6 +91,13 @@ def test_locking_volumes_leaves_enough_for_uploads(own_store):
     own_store.cairn("volume", "unlock", 1, 2)
 
 
+def test_a_rebalance_does_not_start_as_the_pass_of_a_worker(own_store):
+    operator = ConsoleSession(own_store, None, "none")
+    assert "cairn rebalance" in refused(operator.post("work?worker=moves&do=run"))
+    assert "starts by itself" in refused(operator.post("work?worker=lifecycle&do=run"))
+    assert operator.post("work?worker=scrub&do=run").status_code == 303
+
+
 def test_too_little_redundancy_needs_a_confirmation(own_store):
     own_store.cairn("bucket", "create", "scratch")
     operator = ConsoleSession(own_store, None, "scratch")
