@@ -1,6 +1,7 @@
 """`cairn bucket rewind --key` reverts what one access key did, and keeps all other writes."""
 
 import os
+import re
 import shlex
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -122,7 +123,7 @@ def test_only_the_keys_last_changes_are_reverted_and_a_second_run_changes_nothin
 
     printed = store.cairn(*bucket.command(then)).decode().partition("Apply: cairn")[2]
     output = store.cairn(*shlex.split(printed)).decode()
-    assert f"KG: {writer}" in output and "Undo:" not in output
+    assert re.search(rf"^KG +{re.escape(writer)}$", output, re.MULTILINE) and "Undo:" not in output
     assert "with a password" in output and "irreversible" not in output
     assert bucket.contents() == dict.fromkeys(["G", "GK", "Gk", "KG", "KGK"], b"G") | {"K": b"old", "kK": b"old"}
     versions = version_ids(bucket.good.s3, bucket.name)
