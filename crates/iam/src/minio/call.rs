@@ -50,8 +50,11 @@ pub type AdminResult<T> = Result<T, AdminError>;
 
 impl AdminError {
     pub fn invalid(message: impl ToString) -> Self {
-        let (status, code) = (StatusCode::BAD_REQUEST, "XMinioAdminInvalidArgument");
-        Self { status, code, message: message.to_string() }
+        Self {
+            status: StatusCode::BAD_REQUEST,
+            code: "XMinioAdminInvalidArgument",
+            message: message.to_string(),
+        }
     }
 
     pub fn missing(code: &'static str, message: String) -> Self {
@@ -137,7 +140,8 @@ impl AdminCall<'_> {
     }
 
     pub async fn seal(&mut self, value: &Value) -> AdminResult<Vec<u8>> {
-        let (json, env) = (value.to_string().into_bytes(), &self.iam.gateway.env);
+        let json = value.to_string().into_bytes();
+        let env = &self.iam.gateway.env;
         if self.is_plain {
             return Ok(json);
         }

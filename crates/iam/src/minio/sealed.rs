@@ -39,7 +39,8 @@ impl BodyKey {
             CHACHA20 => &CHACHA20_POLY1305,
             _ => return None,
         };
-        let (secret, turn) = (secret.clone(), DERIVATION.acquire().await.ok()?);
+        let secret = secret.clone();
+        let turn = DERIVATION.acquire().await.ok()?;
         let derived = tokio::task::spawn_blocking(move || {
             // A caller that disconnects must not end its turn early.
             let _turn = turn;
@@ -58,7 +59,10 @@ impl BodyKey {
         let (salt, rest) = body.split_first_chunk()?;
         let (cipher, rest) = rest.split_first()?;
         let (nonce, sealed) = rest.split_first_chunk()?;
-        let key = Self::derive(secret, *salt, *cipher).await.filter(|_| !sealed.is_empty())?;
+        if sealed.is_empty() {
+            return None;
+        }
+        let key = Self::derive(secret, *salt, *cipher).await?;
         let count = sealed.len().div_ceil(FRAGMENT_BYTES + TAG_BYTES);
         let mut clear = Vec::new();
         for (number, fragment) in (1..).zip(sealed.chunks(FRAGMENT_BYTES + TAG_BYTES)) {

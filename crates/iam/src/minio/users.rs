@@ -72,7 +72,8 @@ fn taken(id: &AccessKeyId) -> AdminError {
 /// Creates a key, or gives an existing one of the same user and restrictions this secret.
 pub async fn put_key(call: &AdminCall<'_>, user: &Reference, key: NewKey) -> AdminResult<()> {
     let NewKey { id, secret, policy, expires } = key;
-    let (iam, keys) = (&call.iam, call.iam.client.access_keys());
+    let iam = &call.iam;
+    let keys = iam.client.access_keys();
     let owner = iam.credentials_of(Action::IamCreateAccessKey, user, true).await;
     let (_, owner) = owner.map_err(|error| with_code(error, user))?;
     let Some(stored) = iam.gateway.access_key_uncached(&id).await? else {
@@ -129,7 +130,8 @@ pub async fn list(call: &mut AdminCall<'_>) -> AdminResult<Answer> {
 }
 
 pub async fn set_status(call: &mut AdminCall<'_>) -> AdminResult<Answer> {
-    let (user, status) = (named_user(call)?, call.parameter("status")?);
+    let user = named_user(call)?;
+    let status = call.parameter("status")?;
     let (action, edit) = match status.as_str() {
         "disabled" => (Action::IamPutUserPolicy, Edit::PutInline(DISABLED.into(), DENY_ALL.into())),
         "enabled" => (Action::IamDeleteUserPolicy, Edit::DeleteInline(DISABLED.into())),
@@ -159,7 +161,8 @@ pub async fn remove(call: &mut AdminCall<'_>) -> AdminResult<Answer> {
     let user = named_user(call)?;
     let found = call.iam.credentials_of(Action::IamDeleteUser, &user, false).await;
     let (identity, name) = found.map_err(|error| with_code(error, &user))?;
-    let (iam, client) = (&call.iam, &call.iam.client);
+    let iam = &call.iam;
+    let client = &iam.client;
     iam.authorize(Action::IamDeleteAccessKey, Some(&identity))?;
     iam.check_deletable(&identity, Some(client.users().show(&name).await?.role))?;
     check_not_suspended(call, &identity).await?;

@@ -172,7 +172,10 @@ impl Task for UpdateUser {
             users.set_suspended(&user, false).await?;
             account_is_suspended = users.show(&user).await?.suspension == Some(Suspension::Account);
         }
-        let generated = key.filter(|_| new_password).map(|key| key.reveal().to_owned());
+        let generated = match key {
+            Some(key) if new_password => Some(key.reveal().to_owned()),
+            _ => None,
+        };
         Ok(ChangedUser { user, password: generated, account_is_suspended })
     }
 }

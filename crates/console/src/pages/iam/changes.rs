@@ -21,8 +21,10 @@ use s3::{
 
 /// Creates, changes or deletes an identity.
 pub async fn change(request: &UserRequest) -> HandlerResult {
-    let (account, target) = (request.account()?, selected(request)?);
-    let (other, text) = (request.text("other"), request.text("text").replace("\r\n", "\n"));
+    let account = request.account()?;
+    let target = selected(request)?;
+    let other = request.text("other");
+    let text = request.text("text").replace("\r\n", "\n");
     let update = |edit| Change::Update(vec![edit]);
     let mut trust = None;
     let kind = target.kind;
@@ -91,7 +93,8 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
 /// The tokens that a new role trusts; `None` if the form has a trust policy instead.
 fn web_trust(request: &UserRequest) -> Result<Option<WebTrust>> {
     let fields = ["issuer", "audience", "claim"].map(|name| request.text(name).trim());
-    let ([issuer, audience, claim], has_policy) = (fields, !request.text("text").trim().is_empty());
+    let [issuer, audience, claim] = fields;
+    let has_policy = !request.text("text").trim().is_empty();
     match claim.split_once('=') {
         _ if has_policy && fields == [""; 3] => Ok(None),
         Some((claim, value)) if !has_policy => {
