@@ -1,6 +1,7 @@
 //! Maps errors to a kind, a message and an exit code.
 
 use model::{ErrorCause, ErrorKind};
+use operate::failure::AdvisedError;
 pub use operate::{
     failure::{UsageError, chain},
     usage,
@@ -136,6 +137,9 @@ impl ErrorReport {
 
 /// The message of one of an error's causes. The library's advice after a wrong password is for programs.
 fn message_of(cause: &(dyn std::error::Error + 'static)) -> String {
+    if let Some(error) = cause.downcast_ref::<AdvisedError>() {
+        return format!("{error}: {}", error.advice);
+    }
     if !is_rejected_login(cause) {
         return cause.to_string();
     }
@@ -195,6 +199,9 @@ pub fn kind_of(cause: &(dyn std::error::Error + 'static)) -> Option<ErrorKind> {
     }
     if cause.is::<OutageError>() {
         return Some(ErrorKind::Unavailable);
+    }
+    if let Some(error) = cause.downcast_ref::<AdvisedError>() {
+        return Some(error.kind);
     }
     if let Some(refusal) = cause.downcast_ref::<RefusalError>() {
         return refusal.kind;

@@ -15,7 +15,10 @@ use gateway::{
 };
 use http::{HeaderMap, Uri};
 use model::{Action, DEFAULT_ACCOUNT, Right};
-use operate::tasks::{Task, TaskContext};
+use operate::tasks::{
+    Task, TaskContext,
+    buckets::{CreateBucket, NewBucketSettings},
+};
 use operator::{ClientExt, Cluster};
 use s3::{
     access::{AccessRequest, ConditionContext, ServiceRequest, decide, decide_not_denied},
@@ -277,23 +280,32 @@ impl UserRequest {
         self.gateway.decide(&creation, &BucketSettings::default())?;
         self.wait_for_rate_limit(account, None).await?;
         self.require_account(account).await?;
-        let client = self.client().with_unique_bucket_names();
-        let is_new = client.create_container(account, container).await?;
+        let task = CreateBucket {
+            account: Some(account.clone()),
+            bucket: container.clone(),
+            quota: None,
+            settings: NewBucketSettings::default(),
+        };
+        let is_new = Box::pin(task.run(&self.task_context())).await?.created;
         if is_new {
             self.gateway.configure_new_bucket(account, container).await?;
         }
         Ok(is_new)
     }
 
-    /// Runs a task that changes users or keys, with the user's rights. Then evicts the cached ones, because even a failed
-    /// change may have been made.
-    pub async fn run<T: Task>(&self, task: T) -> Result<T::View> {
-        let context = TaskContext {
+    /// What a task needs to run with the user's rights.
+    pub fn task_context(&self) -> TaskContext {
+        TaskContext {
             client: self.client().clone(),
             env: self.gateway.env.clone(),
             caller: Some((self.user.name.clone(), self.user.role)),
-        };
-        let result = Box::pin(task.run(&context)).await.map_err(ConsoleError::from);
+        }
+    }
+
+    /// Runs a task that changes users or keys, with the user's rights. Then evicts the cached ones, because even a failed
+    /// change may have been made.
+    pub async fn run<T: Task>(&self, task: T) -> Result<T::View> {
+        let result = Box::pin(task.run(&self.task_context())).await.map_err(ConsoleError::from);
         if !result.as_ref().is_err_and(|error| error.kind == ErrorKind::Denied) {
             self.gateway.invalidate_identities(self.user.name.account());
         }

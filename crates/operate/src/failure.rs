@@ -21,6 +21,23 @@ macro_rules! usage {
     ($($message:tt)*) => { anyhow::Error::new($crate::failure::UsageError(format!($($message)*))) };
 }
 
+/// An error that a command can mend. Only the command line shows the advice.
+#[derive(Debug)]
+pub struct AdvisedError {
+    pub kind: ErrorKind,
+    pub message: String,
+    /// Follows the message, and names a whole command.
+    pub advice: String,
+}
+
+impl fmt::Display for AdvisedError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.message)
+    }
+}
+
+impl std::error::Error for AdvisedError {}
+
 /// Formats an error and all its causes on one line.
 pub fn chain(error: &anyhow::Error) -> String {
     error.chain().map(ToString::to_string).collect::<Vec<_>>().join(": ")
@@ -31,6 +48,9 @@ pub fn kind(error: &anyhow::Error) -> ErrorKind {
     let of_cause = |cause: &(dyn std::error::Error + 'static)| {
         if cause.is::<UsageError>() {
             return Some(ErrorKind::Invalid);
+        }
+        if let Some(error) = cause.downcast_ref::<AdvisedError>() {
+            return Some(error.kind);
         }
         let of_client = cause.downcast_ref::<client::Error>().map(client::Error::kind);
         of_client.or_else(|| cause.downcast_ref::<model::Error>().map(|error| error.kind))

@@ -166,9 +166,6 @@ async fn welcome_section(request: &UserRequest, folder: &Folder) -> WelcomeSecti
 /// Creates a container.
 pub async fn create(request: &UserRequest) -> HandlerResult {
     let folder = root_folder(&request.account()?, request.text("container").trim().parse()?);
-    // Only valid S3 bucket names are accepted: S3 could not reach other containers, so their objects could not be
-    // shared.
-    s3::route::check_bucket_name(folder.container.as_str())?;
     if !request.create_container(&folder).await.at("container")? {
         let text = format!(
             "the bucket {} exists already: open it, or choose another name",

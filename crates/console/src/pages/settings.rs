@@ -27,6 +27,7 @@ use client::{Container, PolicyName, Versioning};
 use diagnosis::unwritable_policy;
 use gateway::{check_no_archive, public_apis, swift::quota};
 use model::{Action, Right, Sizes, units};
+use operate::tasks::{buckets::UpdateBucket, changes::QuotaChange};
 use operate::view::Facts;
 use s3::settings::kind_of;
 use serde_json::json;
@@ -247,9 +248,10 @@ async fn update_container(
     request: &UserRequest,
     bucket: &UserBucket<'_>,
 ) -> Result<Option<Question>> {
-    let update = request.client().update_container(&bucket.account, &bucket.name);
-    let update = match request.text("do") {
+    let mut task = UpdateBucket::of(&bucket.account, &bucket.name);
+    match request.text("do") {
         "versions" => {
+            // The task checks this too, but only after the question.
             check_no_archive(bucket)?;
             let chosen = versioning_options(bucket)
                 .into_iter()
@@ -262,7 +264,7 @@ async fn update_container(
             {
                 return Ok(Some(question));
             }
-            update.versioning(chosen)
+            task.versioning = Some(chosen);
         }
         "quota" => {
             let quota = request.query.non_empty("quota").map(parse_quota).transpose()?;
@@ -272,7 +274,7 @@ async fn update_container(
             {
                 return Ok(Some(question));
             }
-            update.quota(quota)
+            task.quotas = QuotaChange::of_bytes(quota);
         }
         _ => {
             let chosen: Option<PolicyName> = request.optional("storage")?;
@@ -287,10 +289,10 @@ async fn update_container(
             {
                 return Ok(Some(question));
             }
-            update.policy(chosen)
+            task.policy = Some(chosen);
         }
-    };
-    update.await?;
+    }
+    task.apply(&request.task_context()).await?;
     Ok(None)
 }
 

@@ -1,7 +1,11 @@
 //! Accounts and their quotas.
 
-use super::{DELETED, Deleted, Task, TaskContext, set_or_remove};
-use model::{Account, AccountName, ErrorKind, Properties, Quota, Subject};
+use super::{
+    DELETED, Deleted, Task, TaskContext,
+    changes::{PropertyChange, QuotaChange},
+};
+use crate::{failure::AdvisedError, usage};
+use model::{Account, AccountName, ErrorKind, Properties, Quota, text::shell_word};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -114,13 +118,14 @@ impl Task for CreateAccount {
         if let (false, Some(quota)) = (created, quota)
             && AccountView::from(cx.client.show_account(&account).await?).quota != Some(quota)
         {
-            let message = format!(
-                "account {0} exists without this quota: change it with `cairn account set {0} --quota {quota}`",
-                logging::printable(&model::text::shell_word(account.as_str()))
-            );
-            return Err(
-                model::Error::new(ErrorKind::AlreadyExists, Subject::Account, message).into()
-            );
+            return Err(anyhow::Error::new(AdvisedError {
+                kind: ErrorKind::AlreadyExists,
+                message: format!("account {account} exists without this quota"),
+                advice: format!(
+                    "change it with `cairn account set {} --quota {quota}`",
+                    shell_word(account.as_str())
+                ),
+            }));
         }
         Ok(CreatedAccount { account, created })
     }
@@ -131,42 +136,75 @@ impl Task for CreateAccount {
 #[serde(deny_unknown_fields)]
 pub struct UpdateAccount {
     pub account: AccountName,
-    /// In bytes.
-    pub quota: Option<u64>,
-    /// Removes the quota.
-    #[serde(default)]
-    pub no_quota: bool,
-    pub max_objects: Option<u64>,
-    /// Removes the limit on objects.
-    #[serde(default)]
-    pub no_max_objects: bool,
+    #[serde(flatten, deserialize_with = "QuotaChange::parse")]
+    pub quotas: QuotaChange,
     /// Locks the account's users out, or lets them in again.
     pub suspended: Option<bool>,
+    #[serde(skip)]
+    pub properties: PropertyChange,
+    /// Lets the account use what others have granted to a deleted account of its name.
+    #[serde(skip)]
+    pub inherit_grants: bool,
+}
+
+impl UpdateAccount {
+    /// A request that changes nothing yet.
+    pub fn of(account: AccountName) -> Self {
+        Self {
+            account,
+            quotas: QuotaChange::default(),
+            suspended: None,
+            properties: PropertyChange::default(),
+            inherit_grants: false,
+        }
+    }
+
+    /// Whether the request changes nothing.
+    pub fn is_empty(&self) -> bool {
+        self.quotas.is_empty()
+            && self.properties.is_empty()
+            && self.suspended.is_none()
+            && !self.inherit_grants
+    }
+
+    /// Makes the change without reading the result, which a policy may deny.
+    pub async fn apply(&self, cx: &TaskContext) -> anyhow::Result<()> {
+        if self.is_empty() {
+            return Err(usage!("nothing to change: set quota, max_objects or suspended"));
+        }
+        let account = &self.account;
+        let [bytes_key, count_key] = Quota::ACCOUNT_PROPERTIES;
+        let mut properties = self.properties.clone();
+        properties.add_limit(bytes_key, self.quotas.bytes()?);
+        properties.add_limit(count_key, self.quotas.objects()?);
+        cx.check_account(account).await?;
+        if let Some(suspended) = self.suspended {
+            cx.client.set_account_suspended(account, suspended).await?;
+        }
+        if self.inherit_grants {
+            cx.client.inherit_grants(account).await?;
+        }
+        if properties.is_empty() {
+            return Ok(());
+        }
+        if properties.remove_others {
+            let stored = cx.client.show_account(account).await?.properties;
+            properties.add_removals(stored, Quota::ACCOUNT_PROPERTIES);
+        }
+        let mut update = cx.client.update_account(account).set_all(properties.set);
+        for key in properties.remove {
+            update = update.remove(key);
+        }
+        Ok(update.await?)
+    }
 }
 
 impl Task for UpdateAccount {
     type View = AccountView;
 
     async fn run(self, cx: &TaskContext) -> anyhow::Result<AccountView> {
-        let (client, account) = (&cx.client, &self.account);
-        let limits = [
-            set_or_remove("quota", self.quota, self.no_quota)?,
-            set_or_remove("max_objects", self.max_objects, self.no_max_objects)?,
-        ];
-        cx.check_account(account).await?;
-        if let Some(suspended) = self.suspended {
-            client.set_account_suspended(account, suspended).await?;
-        }
-        for (key, limit) in Quota::ACCOUNT_PROPERTIES.into_iter().zip(limits) {
-            match limit {
-                Some(Some(limit)) => {
-                    client.update_account(account).set(key, limit.to_string()).await?
-                }
-                Some(None) => client.update_account(account).remove(key).await?,
-                None => {}
-            }
-        }
-        Ok(client.show_account(account).await?.into())
+        self.apply(cx).await?;
+        GetAccount { account: self.account }.run(cx).await
     }
 }
 

@@ -130,7 +130,7 @@ impl BucketKey {
             question.resource = Some(format!("{bucket}/*"));
             if !cx.client.iam().check(question).await?.allowed {
                 return Err(usage!(
-                    "{} may not {verb} everywhere in bucket {bucket}, and a key never has more \
+                    "user {} may not {verb} everywhere in bucket {bucket}, and a key never has more \
                      rights than its user: {advice}name another user",
                     printable(&self.user.to_string())
                 ));

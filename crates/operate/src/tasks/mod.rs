@@ -8,6 +8,7 @@ pub mod activity;
 pub mod apply;
 pub mod bucket_key;
 pub mod buckets;
+pub mod changes;
 pub mod keys;
 pub mod policies;
 pub mod replication;
@@ -18,9 +19,10 @@ pub mod users;
 pub mod volumes;
 pub mod workers;
 
+use crate::failure::AdvisedError;
 use client::Client;
 use gateway::GatewayEnv;
-use model::{AccountName, Right, Role, UserName};
+use model::{AccountName, ErrorKind, Right, Role, UserName, text::shell_word};
 use operator::ClientExt;
 use schemars::JsonSchema;
 use serde::{Serialize, de::DeserializeOwned};
@@ -72,16 +74,28 @@ impl TaskContext {
     }
 
     /// Rejects an account that does not exist, whose empty listing would be taken for the truth.
-    async fn check_account(&self, account: &AccountName) -> Result<(), client::Error> {
+    async fn check_account(&self, account: &AccountName) -> anyhow::Result<()> {
         if !self.may(Right::Accounts) {
             return Ok(());
         }
         match self.client.show_account(account).await {
             // A policy may allow only the listing.
             Ok(_) | Err(client::Error::Denied(_)) => Ok(()),
-            Err(error) => Err(error),
+            Err(client::Error::NoSuchAccount(_)) => Err(no_such_account(account)),
+            Err(error) => Err(error.into()),
         }
     }
+}
+
+fn no_such_account(account: &AccountName) -> anyhow::Error {
+    anyhow::Error::new(AdvisedError {
+        kind: ErrorKind::NotFound,
+        message: format!("there is no account {account}"),
+        advice: format!(
+            "check the name, or create the account with `cairn account create {}`",
+            shell_word(account.as_str())
+        ),
+    })
 }
 
 /// The result of a deletion.

@@ -1,8 +1,8 @@
 //! Users.
 
-use super::{DELETED, Deleted, Task, TaskContext};
-use crate::usage;
-use model::{AccountName, Role, Suspension, User, UserKey, UserName};
+use super::{DELETED, Deleted, Task, TaskContext, no_such_account};
+use crate::{failure::AdvisedError, usage};
+use model::{AccountName, ErrorKind, Role, Suspension, User, UserKey, UserName, text::shell_word};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -113,9 +113,30 @@ impl Task for CreateUser {
         if create_account && let Some(account) = user.account() {
             cx.client.create_account(account).await?;
         }
-        cx.client.users().create(&user, role, &key).await?;
+        if let Err(error) = cx.client.users().create(&user, role, &key).await {
+            return Err(creation_error(cx, &user, error).await);
+        }
         let generated = password.is_none().then(|| key.reveal().to_owned());
         Ok(ChangedUser { user, password: generated, account_is_suspended: false })
+    }
+}
+
+/// The metadata nodes word these two errors for the command line.
+async fn creation_error(cx: &TaskContext, user: &UserName, error: client::Error) -> anyhow::Error {
+    match (&error, user.account()) {
+        (client::Error::NoSuchAccount(_), Some(account)) => no_such_account(account),
+        // Otherwise, the existing name differs in case.
+        (client::Error::AlreadyExists(_), _) if cx.client.users().show(user).await.is_ok() => {
+            anyhow::Error::new(AdvisedError {
+                kind: ErrorKind::AlreadyExists,
+                message: format!("user {user} already exists"),
+                advice: format!(
+                    "use `cairn user set {}` to change it",
+                    shell_word(&user.to_string())
+                ),
+            })
+        }
+        _ => error.into(),
     }
 }
 

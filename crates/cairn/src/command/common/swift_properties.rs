@@ -9,11 +9,6 @@ pub fn user_keys(properties: &Properties) -> impl Iterator<Item = String> + '_ {
     properties.keys().filter(|key| !is_internal(key)).cloned()
 }
 
-/// Like [`user_keys`] for a bucket or an account, whose properties with `quotas` stay too.
-pub fn keys_without_quotas(properties: &Properties, quotas: [&str; 2]) -> Vec<String> {
-    user_keys(properties).filter(|key| !quotas.contains(&key.as_str())).collect()
-}
-
 /// Rejects a copy into another account if the object's data is in other objects of the source account.
 pub fn check_cross_account_copy(
     object: &ObjectName,

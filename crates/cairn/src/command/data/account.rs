@@ -3,10 +3,10 @@
 use super::stale_counts;
 use crate::command::common::local_changes::LocalChanges;
 use crate::{
-    arguments::{AccountAction, AccountCommand},
+    arguments::{AccountAction, AccountCommand, UnsetPropertiesArgs},
     command::common::{
         batch::{BatchResults, merge_output_error},
-        input, missing, session, swift_properties, unworkable,
+        input, session, unworkable,
     },
     config::ByteSize,
     failure::{Exit, usage},
@@ -17,7 +17,8 @@ use futures::{StreamExt, stream};
 use model::{Account, AccountName, Properties, Quota};
 use operate::tasks::{
     Task, TaskContext,
-    accounts::{AccountListEntry, CreateAccount, ListAccounts},
+    accounts::{AccountListEntry, CreateAccount, ListAccounts, UpdateAccount},
+    changes::{PropertyChange, QuotaChange},
 };
 use serde::Serialize;
 use std::ffi::OsString;
@@ -143,52 +144,33 @@ pub async fn run(command: AccountCommand, output: Output) -> anyhow::Result<Exit
         }
         AccountAction::Set { account, change, quota, suspension, inherit_grants } => {
             let properties = with_quota(&change.properties, quota)?;
-            let has_properties = !properties.is_empty() || change.replace;
-            let suspended = suspension.suspended();
-            if !has_properties && suspended.is_none() && !inherit_grants {
+            let task = UpdateAccount {
+                suspended: suspension.suspended(),
+                properties: PropertyChange {
+                    set: properties,
+                    remove: Vec::new(),
+                    remove_others: change.replace,
+                },
+                inherit_grants,
+                ..UpdateAccount::of(input::account(&account)?)
+            };
+            if task.is_empty() {
                 return Err(usage!(
                     "nothing to set: pass --property KEY=VALUE, --quota, --disable, --enable or --inherit-grants"
                 ));
             }
-            let account = input::account(&account)?;
-            missing::check_account(&client, Some(&account))
-                .await
-                .map_err(|error| advise_creation(error, &account))?;
-            if let Some(suspended) = suspended {
-                let before = LocalChanges::read(&client).await;
-                client.set_account_suspended(&account, suspended).await?;
-                before.warn(&client, output).await;
-            }
-            if inherit_grants {
-                client.inherit_grants(&account).await?;
-            }
-            let sets_quota = has_quota(&properties);
-            if has_properties {
-                set_properties(&client, &account, properties, change.replace).await?;
-            }
-            if sets_quota {
-                unworkable::warn_of_account_quota(&client, &account, output).await;
-            }
-            report_change(&client, &account, output).await?;
+            update(&cx, &task, output).await?;
         }
         AccountAction::Unset { account, unset, quota } => {
-            let mut keys = input::keys(&unset.properties)?;
-            keys.extend(quota.then(|| QUOTA_PROPERTY.to_owned()));
-            if keys.is_empty() && !unset.all_properties {
+            let task = UpdateAccount {
+                quotas: QuotaChange { no_quota: quota, ..QuotaChange::default() },
+                properties: removal(&unset)?,
+                ..UpdateAccount::of(input::account(&account)?)
+            };
+            if task.is_empty() {
                 return Err(usage!("nothing to remove: pass --property KEY or --quota"));
             }
-            let account = input::account(&account)?;
-            let mut update = client.update_account(&account);
-            if unset.all_properties {
-                let current = client.show_account(&account).await?;
-                let keys = swift_properties::keys_without_quotas(
-                    &current.properties,
-                    Quota::ACCOUNT_PROPERTIES,
-                );
-                update = keys.into_iter().fold(update, |update, key| update.remove(key));
-            }
-            keys.into_iter().fold(update, |update, key| update.remove(key)).await?;
-            report_change(&client, &account, output).await?;
+            update(&cx, &task, output).await?;
         }
     }
     Ok(Exit::Ok)
@@ -203,21 +185,31 @@ async fn list(cx: &TaskContext, output: Output) -> anyhow::Result<()> {
     Ok(output.list(&listed, |listed| listed.iter().map(line).collect())?)
 }
 
-/// Sets properties. With `replace`, removes the user's other properties.
-async fn set_properties(
-    client: &Client,
-    account: &AccountName,
-    properties: Properties,
-    replace: bool,
-) -> Result<(), client::Error> {
-    let mut update = client.update_account(account);
-    if replace {
-        let current = client.show_account(account).await?;
-        let keys =
-            swift_properties::keys_without_quotas(&current.properties, Quota::ACCOUNT_PROPERTIES);
-        update = keys.into_iter().fold(update, |update, key| update.remove(key));
+/// Changes an account; with `--json`, prints the updated account.
+async fn update(cx: &TaskContext, task: &UpdateAccount, output: Output) -> anyhow::Result<()> {
+    let client = &cx.client;
+    let before = match task.suspended {
+        Some(_) => LocalChanges::read(client).await,
+        None => LocalChanges::default(),
+    };
+    task.apply(cx).await?;
+    before.warn(client, output).await;
+    if has_quota(&task.properties.set) {
+        unworkable::warn_of_account_quota(client, &task.account, output).await;
     }
-    update.set_all(properties).await
+    if output.json {
+        return show(client, &task.account, output).await;
+    }
+    Ok(output.show(&(), |()| format!("changed account {}", printable(task.account.as_str())))?)
+}
+
+/// The properties that `unset` removes from an account or a bucket.
+pub fn removal(args: &UnsetPropertiesArgs) -> anyhow::Result<PropertyChange> {
+    Ok(PropertyChange {
+        set: Properties::new(),
+        remove: input::keys(&args.properties)?,
+        remove_others: args.all_properties,
+    })
 }
 
 fn has_quota(properties: &Properties) -> bool {
@@ -248,36 +240,10 @@ fn with_quota(pairs: &[OsString], quota: Option<ByteSize>) -> anyhow::Result<Pro
     Ok(properties)
 }
 
-/// Adds the remedy to the error for a missing account.
-fn advise_creation(error: client::Error, account: &AccountName) -> client::Error {
-    match error {
-        client::Error::NoSuchAccount(mut error) => {
-            error.message.push_str(&format!(
-                "; create it with `cairn account create {}`",
-                model::text::shell_word(account.as_str())
-            ));
-            client::Error::NoSuchAccount(error)
-        }
-        other => other,
-    }
-}
-
 async fn show(client: &Client, account: &AccountName, output: Output) -> anyhow::Result<()> {
     output.show(&client.show_account(account).await?, text)?;
     stale_counts::warn(client, account, output).await;
     Ok(())
-}
-
-/// Reports that an account was changed; with `--json`, prints the updated account.
-async fn report_change(
-    client: &Client,
-    account: &AccountName,
-    output: Output,
-) -> anyhow::Result<()> {
-    if output.json {
-        return show(client, account, output).await;
-    }
-    Ok(output.show(&(), |()| format!("changed account {}", printable(account.as_str())))?)
 }
 
 /// The message that a resource was created, or already existed.

@@ -25,6 +25,7 @@ use gateway::objects::{
     delete::{self, delete_many},
 };
 use model::Action;
+use operate::tasks::{Task, buckets::DeleteBucket};
 
 /// The batch size.
 const BATCH: u32 = 1000;
@@ -126,7 +127,9 @@ pub async fn delete(request: &UserRequest) -> HandlerResult {
 
 async fn delete_container(request: &UserRequest, folder: &Folder) -> HandlerResult {
     request.wait_for_rate_limit(&folder.account, None).await?;
-    request.client().delete_container(&folder.account, &folder.container).await?;
+    let task =
+        DeleteBucket { account: Some(folder.account.clone()), bucket: folder.container.clone() };
+    Box::pin(task.run(&request.task_context())).await?;
     request.gateway.invalidate_bucket(&folder.account, &folder.container);
     reply::redirect(&link("files", &[("account", folder.account.as_str())]))
 }

@@ -25,6 +25,7 @@ use model::{
     AccountName, Container, ContainerLock, ContainerName, Frozen, PolicyName, Properties,
     Versioning,
 };
+use operate::tasks::{Task, TaskContext, buckets::DeleteBucket};
 use public::Publicity;
 use serde::Serialize;
 
@@ -126,10 +127,10 @@ async fn run_action(
     action: ContainerAction,
     output: Output,
 ) -> anyhow::Result<Exit> {
+    let cx = &TaskContext::log_in(client.clone()).await?;
     match action {
         ContainerAction::Create { containers, settings, properties } => {
-            return settings::create(client, account, &containers, settings, &properties, output)
-                .await;
+            return settings::create(cx, account, &containers, settings, &properties, output).await;
         }
         ContainerAction::Show { container } => {
             let name = input::container(&container)?;
@@ -143,11 +144,13 @@ async fn run_action(
             let names = input::parse_all(&containers, input::container)?;
             let mut batch = BatchResults::new(output, names.len());
             for (container, argument) in names.iter().zip(&containers) {
-                batch.record(match client.delete_container(account, container).await {
+                let task =
+                    DeleteBucket { account: Some(account.clone()), bucket: container.clone() };
+                batch.record(match task.run(cx).await {
                     Err(error) => {
-                        Err(missing::name_container(error.into(), client, account, argument).await)
+                        Err(missing::name_container(error, client, account, argument).await)
                     }
-                    Ok(()) => {
+                    Ok(_) => {
                         let (account, container) = (account.as_str(), container.as_str());
                         let view = DeletedContainerView { account, container, deleted: true };
                         let text = |d: &DeletedContainerView| {
@@ -167,8 +170,8 @@ async fn run_action(
             return maintenance::run(client, account, action, output).await;
         }
         ContainerAction::Rewind(args) => return rewind::run(client, account, args, output).await,
-        ContainerAction::Set(args) => settings::set(client, account, args, output).await?,
-        ContainerAction::Unset(args) => settings::unset(client, account, args, output).await?,
+        ContainerAction::Set(args) => settings::set(cx, account, args, output).await?,
+        ContainerAction::Unset(args) => settings::unset(cx, account, args, output).await?,
     }
     Ok(Exit::Ok)
 }

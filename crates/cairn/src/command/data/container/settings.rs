@@ -5,16 +5,21 @@ use crate::{
     arguments::{ContainerChange, ContainerRemoval, ContainerSettings, PublicAcls},
     command::common::missing,
     command::{
-        common::{batch::BatchResults, input, locks, swift_properties, unworkable},
-        data::account::creation_text,
+        common::{batch::BatchResults, input, locks, unworkable},
+        data::account::{creation_text, removal},
     },
     failure::{Exit, usage},
     output::{Output, printable},
 };
 use client::Client;
 use model::{
-    AccountName, ContainerLock, ContainerName, ErrorKind, PolicyName, Properties, Quota, Subject,
-    Versioning, text::shell_word,
+    AccountName, ContainerLock, ContainerName, PolicyName, Properties, Quota, Versioning,
+    text::shell_word,
+};
+use operate::tasks::{
+    Task, TaskContext,
+    buckets::{CreateBucket, NewBucketSettings, UpdateBucket},
+    changes::{PropertyChange, QuotaChange},
 };
 use operator::ClientExt;
 use serde::Serialize;
@@ -56,7 +61,7 @@ impl ValidatedSettings {
 }
 
 pub async fn create(
-    client: &Client,
+    cx: &TaskContext,
     account: &AccountName,
     containers: &[OsString],
     settings: ContainerSettings,
@@ -66,65 +71,25 @@ pub async fn create(
     let properties = input::properties(properties)?;
     let ValidatedSettings { policy, versioning, quota, lock } = ValidatedSettings::of(settings)?;
     let containers = input::parse_all(containers, input::container)?;
-    let has_settings =
-        policy.is_some() || versioning.is_some() || quota.is_some() || !properties.is_empty();
+    let client = &cx.client;
+    let may_be_full = quota == Some(0) || has_quota(&properties);
+    let settings = NewBucketSettings { policy, versioning, lock, properties, is_native: true };
     let create_one = async |container: &ContainerName| -> anyhow::Result<()> {
-        let mut create = client.create_container(account, container).properties(properties.clone());
-        if let Some(policy) = &policy {
-            create = create.policy(policy.clone());
-        }
-        if let Some(versioning) = versioning {
-            create = create.versioning(versioning);
-        }
-        if let Some(quota) = quota {
-            create = create.quota(quota);
-        }
-        if let Some(lock) = lock {
-            create = create.lock(lock);
-        }
-        let created = create.await?;
-        // An existing container keeps its settings, so do not let the user believe that it is locked.
-        if let (false, Some(lock)) = (created, lock)
-            && !has_lock(client, account, container, lock).await?
-        {
-            let message = format!(
-                "bucket {0} exists without this lock: change it with `cairn bucket set {0} -a {1} --lock`",
-                printable(&model::text::shell_word(container.as_str())),
-                printable(&model::text::shell_word(account.as_str()))
-            );
-            return Err(
-                model::Error::new(ErrorKind::AlreadyExists, Subject::Container, message).into()
-            );
-        }
+        let task = CreateBucket {
+            account: Some(account.clone()),
+            bucket: container.clone(),
+            quota,
+            settings: settings.clone(),
+        };
+        let created = task.run(cx).await?.created;
         if created {
             unworkable::warn_of_name(container, output);
             Box::pin(missing::warn_if_name_is_taken(client, account, container, output)).await;
-            if policy.is_some() {
-                warn_of_policy(client, container, policy.as_ref(), output).await;
+            if settings.policy.is_some() {
+                warn_of_policy(client, container, settings.policy.as_ref(), output).await;
             }
-            if quota == Some(0) || has_quota(&properties) {
+            if may_be_full {
                 unworkable::warn_of_bucket_quota(client, account, container, output).await;
-            }
-        } else if has_settings {
-            let existing = client.show_container(account, container).await?;
-            let has_all = policy.as_ref().is_none_or(|name| existing.policy.as_ref() == Some(name))
-                && versioning.is_none_or(|mode| existing.versioning == mode)
-                && quota.is_none_or(|bytes| existing.byte_limit() == Some(bytes))
-                && properties
-                    .iter()
-                    .all(|(key, value)| existing.properties.get(key) == Some(value));
-            if !has_all {
-                let message = format!(
-                    "bucket {container} exists with other settings: change them with `cairn bucket set {} -a {}`",
-                    shell_word(container.as_str()),
-                    shell_word(account.as_str())
-                );
-                return Err(model::Error::new(
-                    ErrorKind::AlreadyExists,
-                    Subject::Container,
-                    message,
-                )
-                .into());
             }
         }
         let view = CreatedContainerView {
@@ -182,27 +147,8 @@ fn has_quota(properties: &Properties) -> bool {
     Quota::of(properties, Quota::CONTAINER_PROPERTIES).is_some()
 }
 
-/// A thaw does not lift a fence. A user who may not see the bucket can still thaw it.
-async fn check_not_fenced(
-    client: &Client,
-    account: &AccountName,
-    name: &ContainerName,
-) -> anyhow::Result<()> {
-    let shown = client.show_container_with_role(account, name).await;
-    if !shown.is_ok_and(|(_, role)| role.fenced) {
-        return Ok(());
-    }
-    let message = format!(
-        "bucket {name} is fenced, because another site takes its writes: write there, or run \
-         `cairn replication unfence {} -a {}`",
-        shell_word(name.as_str()),
-        shell_word(account.as_str())
-    );
-    Err(model::Error::new(ErrorKind::Conflict, Subject::Container, message).into())
-}
-
 pub async fn set(
-    client: &Client,
+    cx: &TaskContext,
     account: &AccountName,
     args: ContainerChange,
     output: Output,
@@ -210,61 +156,26 @@ pub async fn set(
     let ContainerChange { container, settings, change, public, public_acls, frozen, thaw } = args;
     let properties = input::properties(&change.properties)?;
     let ValidatedSettings { policy, versioning, quota, lock } = ValidatedSettings::of(settings)?;
-    let has_settings = policy.is_some() || versioning.is_some() || quota.is_some();
-    let needs_update = has_settings || !properties.is_empty() || change.replace;
+    let client = &cx.client;
+    let name = input::container(&container)?;
+    let task = UpdateBucket {
+        quotas: QuotaChange { quota, ..QuotaChange::default() },
+        policy: policy.map(Some),
+        versioning,
+        properties: PropertyChange {
+            set: properties,
+            remove: Vec::new(),
+            remove_others: change.replace,
+        },
+        lock,
+        frozen: thaw.then_some(false),
+        ..UpdateBucket::of(account, &name)
+    };
     let sets_access = public || public_acls.is_some();
-    if !(needs_update || sets_access || lock.is_some() || frozen || thaw) {
+    if task.is_empty() && !sets_access && !frozen {
         return Err(usage!("nothing to set: pass --property KEY=VALUE or a setting"));
     }
-    // The protocol reads 0 as "no quota", which the user probably does not intend.
-    if quota == Some(0) {
-        return Err(usage!(
-            "a quota must be at least 1 byte; to remove it, run `cairn bucket unset \
-             BUCKET --quota`"
-        ));
-    }
-    let name = input::container(&container)?;
-    // Thaw first: a frozen container rejects all other changes.
-    if thaw {
-        check_not_fenced(client, account, &name).await?;
-        client.thaw_container(account, &name).await?;
-    }
-    let mut update = client.update_container(account, &name);
-    if change.replace {
-        let current = client.show_container(account, &name).await?;
-        let keys =
-            swift_properties::keys_without_quotas(&current.properties, Quota::CONTAINER_PROPERTIES);
-        update = keys.into_iter().fold(update, |update, key| update.remove(key));
-    }
-    if policy.is_some() {
-        update = update.policy(policy.clone());
-    }
-    if let Some(versioning) = versioning {
-        update = update.versioning(versioning);
-    }
-    if quota.is_some() {
-        update = update.quota(quota);
-    }
-    let sets_quota = quota.is_some() || has_quota(&properties);
-    if needs_update {
-        update.set_all(properties).await?;
-    }
-    if policy.is_some() {
-        warn_of_policy(client, &name, policy.as_ref(), output).await;
-    }
-    if versioning == Some(Versioning::OFF) {
-        warn_of_old_versions(client, account, &name, output).await;
-    }
-    if sets_quota {
-        unworkable::warn_of_bucket_quota(client, account, &name, output).await;
-    }
-    // Set the lock after the versioning mode, because object lock requires versioning.
-    if let Some(lock) = lock {
-        if !has_lock(client, account, &name, lock).await? {
-            client.lock_container(account, &name, lock).await?;
-        }
-        warn_if_single_clock(client, output).await;
-    }
+    update(cx, account, &task, output).await?;
     if sets_access {
         let access = BucketAccess::read(client, account, &name).await?;
         if let Some(rule) = public_acls {
@@ -274,50 +185,33 @@ pub async fn set(
             access.publish().await?;
         }
     }
+    // Last, because a frozen bucket rejects all other changes.
     if frozen {
-        client.freeze_container(account, &name).await?;
+        UpdateBucket { frozen: Some(true), ..UpdateBucket::of(account, &name) }.apply(cx).await?;
     }
     report_change(client, account, &name, output).await
 }
 
 pub async fn unset(
-    client: &Client,
+    cx: &TaskContext,
     account: &AccountName,
     args: ContainerRemoval,
     output: Output,
 ) -> anyhow::Result<()> {
     let ContainerRemoval { container, unset, policy, quota, versioning, public, retention } = args;
-    let mut keys = input::keys(&unset.properties)?;
-    let needs_update = !keys.is_empty() || unset.all_properties || policy || quota || versioning;
-    if !(needs_update || public || retention) {
+    let client = &cx.client;
+    let name = input::container(&container)?;
+    let task = UpdateBucket {
+        quotas: QuotaChange { no_quota: quota, ..QuotaChange::default() },
+        policy: policy.then_some(None),
+        versioning: versioning.then_some(Versioning::OFF),
+        properties: removal(&unset)?,
+        ..UpdateBucket::of(account, &name)
+    };
+    if task.is_empty() && !public && !retention {
         return Err(usage!("nothing to remove: pass --property KEY or a setting"));
     }
-    let name = input::container(&container)?;
-    let mut update = client.update_container(account, &name);
-    if unset.all_properties {
-        keys.extend(swift_properties::keys_without_quotas(
-            &client.show_container(account, &name).await?.properties,
-            Quota::CONTAINER_PROPERTIES,
-        ));
-    }
-    if policy {
-        update = update.policy(None);
-    }
-    if quota {
-        update = update.quota(None);
-    }
-    if versioning {
-        update = update.versioning(Versioning::Suspended);
-    }
-    if needs_update {
-        keys.into_iter().fold(update, |update, key| update.remove(key)).await?;
-    }
-    if policy {
-        warn_of_policy(client, &name, None, output).await;
-    }
-    if versioning {
-        warn_of_old_versions(client, account, &name, output).await;
-    }
+    update(cx, account, &task, output).await?;
     if public {
         BucketAccess::read(client, account, &name).await?.unpublish(output).await?;
     }
@@ -328,15 +222,31 @@ pub async fn unset(
     report_change(client, account, &name, output).await
 }
 
-/// Whether object lock is on, with the default retention of `requested` if that has one.
-async fn has_lock(
-    client: &Client,
+/// Applies the changes, if there are any, and warns of their effects.
+async fn update(
+    cx: &TaskContext,
     account: &AccountName,
-    container: &ContainerName,
-    requested: ContainerLock,
-) -> Result<bool, client::Error> {
-    let lock = client.show_container(account, container).await?.lock;
-    Ok(lock.is_some_and(|lock| requested.default.is_none() || lock == requested))
+    task: &UpdateBucket,
+    output: Output,
+) -> anyhow::Result<()> {
+    if task.is_empty() {
+        return Ok(());
+    }
+    task.apply(cx).await?;
+    let client = &cx.client;
+    if let Some(policy) = &task.policy {
+        warn_of_policy(client, &task.bucket, policy.as_ref(), output).await;
+    }
+    if task.versioning == Some(Versioning::OFF) {
+        warn_of_old_versions(client, account, &task.bucket, output).await;
+    }
+    if task.quotas.quota.is_some() || has_quota(&task.properties.set) {
+        unworkable::warn_of_bucket_quota(client, account, &task.bucket, output).await;
+    }
+    if task.lock.is_some() {
+        warn_if_single_clock(client, output).await;
+    }
+    Ok(())
 }
 
 /// Warns if no other metadata node can confirm the clock by which retentions expire.
