@@ -83,7 +83,7 @@ impl<'a> UserBucket<'a> {
             && (account.as_str() != SYSTEM_ACCOUNT || request.may(Right::Cluster));
         let denial = || {
             let event = event_on(Action::GetBucketLocation, Some(account), Some(name), None);
-            request.deny(event, &format!("{} has no access to this bucket", request.user.name))
+            request.deny(event, &format!("user {} has no access to this bucket", request.user.name))
         };
         if !is_reachable {
             return Err(denial());

@@ -153,7 +153,7 @@ impl From<Error> for ConsoleError {
             (_, client::Error::NoSuchContainer(_)) => {
                 Self::new(ErrorKind::NotFound, "the bucket does not exist")
             }
-            _ => Self::new(error.kind(), &error),
+            (_, other) => Self::new(other.kind(), &error::plain_message(other)),
         }
     }
 }

@@ -41,9 +41,9 @@ pub fn sentence(text: &str) -> String {
     capitalize(text) + end
 }
 
-/// Capitalizes a clause. A first word that may be a name, like `paris.r1`, is left unchanged.
+/// Capitalizes a clause. A first word that may be a name, like `paris.r1` or `default:alice`, is left unchanged.
 pub fn capitalize(text: &str) -> String {
-    let word = text.split([' ', ':', ',']).next().unwrap_or_default();
+    let word = text.split(' ').next().unwrap_or_default().trim_end_matches([':', ',']);
     match word.bytes().all(|byte| byte.is_ascii_lowercase()) && !word.is_empty() {
         true => text[..1].to_ascii_uppercase() + &text[1..],
         false => text.to_owned(),
@@ -65,6 +65,8 @@ mod tests {
             ["1 object", "2,000 objects"]
         );
         assert_eq!(capitalize("indexes, files"), "Indexes, files");
+        assert_eq!(capitalize("default:alice may not"), "default:alice may not");
+        assert_eq!(capitalize("next: wait"), "Next: wait");
         assert_eq!(timestamp_seconds(86_400 + 3723), "2 Jan 1970, 01:02 UTC");
         assert_eq!(
             [used_percent(200, 50), used_percent(0, 0), used_percent(u64::MAX, 0)],

@@ -25,7 +25,15 @@ use s3::{
     settings::BucketSettings,
 };
 use serde::de::DeserializeOwned;
-use std::{fmt::Display, ops::Deref, str::FromStr, sync::Arc, time::Duration};
+use std::{
+    any::Any,
+    fmt::Display,
+    num::{IntErrorKind, ParseIntError},
+    ops::Deref,
+    str::FromStr,
+    sync::Arc,
+    time::Duration,
+};
 use transport::{AccountTag, Cache, Claims, Delegation};
 
 /// The lifetime of a per-request token. A transfer may last that long.
@@ -74,14 +82,13 @@ impl ConsoleRequest {
     }
 
     /// Parses an optional parameter. An empty value counts as absent.
-    pub fn optional<T: FromStr<Err: Display>>(&self, name: &str) -> Result<Option<T>> {
-        let invalid =
-            |error| ConsoleError::invalid(format!("the value is invalid: {error}")).at(name);
+    pub fn optional<T: FromStr<Err: Display + 'static>>(&self, name: &str) -> Result<Option<T>> {
+        let invalid = |error| invalid_value(&error).at(name);
         self.query.non_empty(name).map(|text| text.parse().map_err(invalid)).transpose()
     }
 
     /// Parses a required parameter.
-    pub fn required<T: FromStr<Err: Display>>(&self, name: &str) -> Result<T> {
+    pub fn required<T: FromStr<Err: Display + 'static>>(&self, name: &str) -> Result<T> {
         self.optional(name)?.ok_or_else(|| ConsoleError::invalid("a value is required").at(name))
     }
 
@@ -133,6 +140,15 @@ impl ConsoleRequest {
     fn url_at_port(&self, port: u16) -> Option<String> {
         let scheme = if self.gateway.config.tls.is_some() { "https" } else { "http" };
         Some(format!("{scheme}://{}:{port}", self.base_url.parse::<Uri>().ok()?.host()?))
+    }
+}
+
+/// The error for a parameter that does not parse. Rust's messages about integers speak of its types.
+fn invalid_value(error: &(impl Display + 'static)) -> ConsoleError {
+    match (error as &dyn Any).downcast_ref::<ParseIntError>().map(ParseIntError::kind) {
+        Some(IntErrorKind::PosOverflow) => ConsoleError::invalid("the number is too large"),
+        Some(_) => ConsoleError::invalid("enter a whole number, without a sign or a unit"),
+        None => ConsoleError::invalid(format!("the value is invalid: {error}")),
     }
 }
 
@@ -208,7 +224,7 @@ impl UserRequest {
     /// Rejects a user whose role lacks a right.
     pub fn require(&self, right: Right) -> Result<()> {
         let ConsoleUser { name, role, .. } = &self.user;
-        let message = || format!("{name} has the role {role}, which does not allow this");
+        let message = || format!("user {name} has the role {role}, which does not allow this");
         self.may(right).then_some(()).ok_or_else(|| self.deny(Event::default(), &message()))
     }
 

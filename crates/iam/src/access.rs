@@ -3,7 +3,7 @@
 use client::{AccountName, Client, ErrorKind, admin::Role};
 use gateway::{
     Gateway,
-    objects::cluster_access::ClusterAccess,
+    objects::{cluster_access::ClusterAccess, error::plain_message},
     s3::error::{Result, S3Error},
 };
 use model::{Action, Identity, IdentityKind, IdentityName, iam::BUILT_IN_POLICIES};
@@ -35,7 +35,7 @@ pub(super) fn store_error(error: client::Error) -> S3Error {
         ErrorKind::Invalid => Code::ValidationError,
         _ => return error.into(),
     };
-    code.because(error.to_string()).into()
+    code.because(plain_message(&error)).into()
 }
 
 pub(super) fn denied(reason: &str) -> S3Error {

@@ -80,7 +80,16 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
                 password: chosen_password(request)?,
                 create_account: request.text("new_account") == "on",
             };
-            return show_change(request.run(task).await.at("user")?);
+            return match request.run(task).await {
+                Err(error) if error.kind == ErrorKind::NotFound => {
+                    let text = format!(
+                        "{}: check the name, or tick \"Create the account too\"",
+                        error.text
+                    );
+                    Err(ConsoleError::new(error.kind, &text).at("user"))
+                }
+                result => show_change(result.at("user")?),
+            };
         }
         "delete" => {
             request.run(DeleteUser { user }).await?;

@@ -135,6 +135,26 @@ impl From<client::Error> for Error {
     }
 }
 
+/// The message of an error. A refusal loses its trace ID, because no log says more about it.
+pub fn plain_message(error: &client::Error) -> String {
+    use client::Error::*;
+    match error {
+        Invalid(refusal)
+        | Denied(refusal)
+        | NoSuchAccount(refusal)
+        | NoSuchContainer(refusal)
+        | NoSuchObject(refusal)
+        | NoSuchUpload(refusal)
+        | NotFound(refusal)
+        | AlreadyExists(refusal)
+        | Precondition(refusal)
+        | Conflict(refusal)
+        | Exhausted(refusal)
+        | Drained(refusal) => refusal.message.clone(),
+        failure => failure.to_string(),
+    }
+}
+
 /// The gateway error behind a client error: a failed read of the upload's source.
 pub fn gateway_cause(error: &client::Error) -> Option<&Error> {
     match error {
