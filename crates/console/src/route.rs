@@ -101,6 +101,7 @@ routes! {
     POST "key" User access::change_key,
     GET "bucket-key" User access::bucket_key::show,
     POST "bucket-key" User access::bucket_key::create,
+    POST "password" User access::password::change,
     POST "temporary-key" User access::temporary_key,
     GET "user" User user::show,
     POST "user" User user::change,

@@ -1,6 +1,7 @@
 //! Users and access keys. Operators see all users; every user sees their own keys.
 
 pub mod bucket_key;
+pub mod password;
 
 use crate::{
     failure::{ConsoleError, Result},
@@ -36,6 +37,8 @@ struct AccessPage {
     /// The user's access keys; `None` after a single sign-on.
     keys: Option<Markup>,
     links: Markup,
+    has_password: bool,
+    has_new_password: bool,
     has_iam: bool,
     /// All users; `None` unless the viewer is an operator.
     users: Option<Vec<UserRow>>,
@@ -137,6 +140,8 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     let mut access = AccessPage {
         keys,
         links: share::links::render(request, &request.user.name).await?,
+        has_password: password::is_offered(request),
+        has_new_password: request.text("changed") == "password",
         has_iam: request.may(Right::Cluster) || request.user.caller.has_policies(),
         users: None,
         next: None,

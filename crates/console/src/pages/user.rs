@@ -5,7 +5,7 @@ use crate::{
     markup::{Markup, name},
     navigation::Section,
     pages::{
-        access::{render_key_list, roles, suspension_label, user_link},
+        access::{password, render_key_list, roles, suspension_label, user_link},
         share,
     },
     reply::{self, HandlerResult},
@@ -13,7 +13,7 @@ use crate::{
 };
 use askama::Template;
 use client::{
-    ErrorKind, UserKey, UserName,
+    ErrorKind, UserName,
     admin::{Role, Suspension},
 };
 use operate::tasks::users::{ChangedUser, CreateUser, DeleteUser, UpdateUser};
@@ -77,7 +77,7 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
             let task = CreateUser {
                 user,
                 role: request.required("role")?,
-                password: chosen_password(request)?,
+                password: password::chosen(request)?,
                 create_account: request.text("new_account") == "on",
             };
             return match request.run(task).await {
@@ -97,7 +97,7 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
         }
         "key" => {
             check_not_repeated(request, &user).await?;
-            let password = chosen_password(request)?;
+            let password = password::chosen(request)?;
             UpdateUser { new_password: password.is_none(), password, ..unchanged }
         }
         "role" => UpdateUser { role: Some(request.required("role")?), ..unchanged },
@@ -106,16 +106,6 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
         _ => return Err(ConsoleError::invalid("the form has no valid action")),
     };
     show_change(request.run(update).await?)
-}
-
-/// `None` if the field is empty, which asks for a random password.
-fn chosen_password(request: &UserRequest) -> Result<Option<String>> {
-    if request.text("password") != request.text("password_again") {
-        return Err(ConsoleError::invalid("the two passwords differ").at("password_again"));
-    }
-    let Some(password) = request.optional::<UserKey>("password")? else { return Ok(None) };
-    password.check_new().at("password")?;
-    Ok(Some(password.reveal().to_owned()))
 }
 
 /// A reload of the page with a new password must not replace that password.
