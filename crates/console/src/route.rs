@@ -98,6 +98,7 @@ routes! {
     POST "policy" User cluster::set_policy,
 
     GET "access" User access::show,
+    GET "key" User access::key_options::show,
     POST "key" User access::change_key,
     GET "bucket-key" User access::bucket_key::show,
     POST "bucket-key" User access::bucket_key::create,

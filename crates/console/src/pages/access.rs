@@ -1,6 +1,7 @@
 //! Users and access keys. Operators see all users; every user sees their own keys.
 
 pub mod bucket_key;
+pub mod key_options;
 pub mod password;
 
 use crate::{
@@ -82,10 +83,18 @@ struct NewAccessKeyPage<'a> {
     secret: &'a str,
     url: &'a str,
     region: &'a str,
-    /// The only bucket that the key reaches; empty if the key has all rights of its user.
+    /// The first of the buckets that the key is limited to; empty for other keys.
     bucket: &'a str,
-    /// What a key for one bucket may do, and until when.
-    limits: Option<Markup>,
+    /// What a key for buckets may do, and until when.
+    limits: Option<&'a Markup>,
+    is_read_only: bool,
+}
+
+/// The limits of a new key for buckets.
+struct BucketLimits<'a> {
+    first_bucket: &'a str,
+    text: Markup,
+    is_read_only: bool,
 }
 
 #[derive(Template)]
@@ -195,7 +204,7 @@ fn new_key_id(request: &UserRequest) -> AccessKeyId {
 /// Creates an access key, with the ID in the form.
 async fn create_key(request: &UserRequest, task: CreateKey) -> Result<KeyView> {
     let access_key = request.optional::<AccessKeyId>(NEW_ID)?;
-    // Only the command line lets users choose an ID.
+    // A chosen ID has a field of its own, and comes with its secret.
     if access_key.as_ref().is_some_and(|id| !id.is_generated()) {
         return Err(ConsoleError::invalid("the form is malformed: start again"));
     }
@@ -215,8 +224,7 @@ async fn create_key(request: &UserRequest, task: CreateKey) -> Result<KeyView> {
 fn show_new_key(
     request: &UserRequest,
     key: &KeyView,
-    bucket: &str,
-    limits: Option<Markup>,
+    limits: Option<&BucketLimits<'_>>,
 ) -> HandlerResult {
     let page = NewAccessKeyPage {
         user: name(&key.user.to_string()),
@@ -224,8 +232,9 @@ fn show_new_key(
         secret: key.secret_key.as_deref().unwrap_or_default(),
         url: &s3_url(request),
         region: &request.gateway.config.s3.region,
-        bucket,
-        limits,
+        bucket: limits.map_or("", |limits| limits.first_bucket),
+        limits: limits.map(|limits| &limits.text),
+        is_read_only: limits.is_some_and(|limits| limits.is_read_only),
     };
     reply::page(Section::Access, "New access key", &page)
 }
@@ -251,24 +260,24 @@ pub async fn temporary_key(request: &UserRequest) -> HandlerResult {
     reply::page(Section::Access, "Temporary key", &page)
 }
 
-/// Creates, disables, enables or deletes an access key.
+/// Creates, changes or deletes an access key.
 pub async fn change_key(request: &UserRequest) -> HandlerResult {
     let user = request.required::<UserName>("user")?;
+    let unchanged = || request.required("id").map(UpdateKey::of);
     match request.text("do") {
-        "create" => {
-            let task = CreateKey { user: Some(user.clone()), ..CreateKey::default() };
-            return show_new_key(request, &create_key(request, task).await?, "", None);
-        }
+        "create" => return key_options::create(request, user).await,
         action @ ("on" | "off") => {
-            let task = UpdateKey {
-                access_key: request.required("id")?,
-                enabled: Some(action == "on"),
-                policy: None,
-                no_policy: false,
-                expires: None,
-                no_expires: false,
-            };
-            request.run(task).await?;
+            request.run(UpdateKey { enabled: Some(action == "on"), ..unchanged()? }).await?;
+        }
+        "expiry" => {
+            let expires = key_options::expiry(request)?;
+            request
+                .run(UpdateKey { no_expires: expires.is_none(), expires, ..unchanged()? })
+                .await?;
+        }
+        "policy" => {
+            let policy = key_options::policy(request)?;
+            request.run(UpdateKey { no_policy: policy.is_none(), policy, ..unchanged()? }).await?;
         }
         "delete" => {
             request.run(DeleteKey { access_key: request.required("id")? }).await?;

@@ -154,6 +154,20 @@ pub struct UpdateKey {
     pub no_expires: bool,
 }
 
+impl UpdateKey {
+    /// A request that changes nothing yet.
+    pub fn of(access_key: AccessKeyId) -> Self {
+        Self {
+            access_key,
+            enabled: None,
+            policy: None,
+            no_policy: false,
+            expires: None,
+            no_expires: false,
+        }
+    }
+}
+
 #[derive(Serialize, JsonSchema)]
 pub struct ChangedKey {
     pub access_key: AccessKeyId,
@@ -197,7 +211,7 @@ impl Task for DeleteKey {
 }
 
 /// Validates a key's policy with the parser that gateways use.
-fn checked_policy(text: &str) -> anyhow::Result<String> {
+pub fn checked_policy(text: &str) -> anyhow::Result<String> {
     let policy = Policy::parse_for_key(text)
         .and_then(|policy| policy.check_for_key().map(|()| policy))
         .map_err(|error| usage!("invalid policy: {}", error.message))?;

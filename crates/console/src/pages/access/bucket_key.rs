@@ -1,6 +1,6 @@
-//! An access key that reaches one bucket, and expires.
+//! An access key that reaches only some buckets, and expires.
 
-use super::{create_key, new_key_id, show_new_key};
+use super::{BucketLimits, create_key, key_options::expiry, new_key_id, show_new_key};
 use crate::{
     failure::{AtField, ConsoleError, Result},
     format::timestamp_seconds,
@@ -13,9 +13,6 @@ use crate::{
 use askama::Template;
 use client::{AccessKeyId, ContainerName, ErrorKind, UserName};
 use operate::tasks::keys::CreateKey;
-
-const DAY_SECONDS: u64 = 24 * 3600;
-const MAX_DAYS: u64 = 36_500;
 
 #[derive(Template)]
 #[template(path = "access/bucket_key.html")]
@@ -42,30 +39,28 @@ fn owner(request: &UserRequest) -> Result<UserName> {
     Ok(request.optional::<UserName>("user")?.unwrap_or_else(|| request.user.name.clone()))
 }
 
-/// The end of the key in seconds since 1970; `None` if the field is empty.
-fn expiry(request: &UserRequest) -> Result<Option<u64>> {
-    let Some(text) = request.query.non_empty("days") else { return Ok(None) };
-    match text.trim().parse::<u64>() {
-        Ok(days @ 1..=MAX_DAYS) => Ok(Some(request.gateway.env.now_seconds() + days * DAY_SECONDS)),
-        _ => Err(ConsoleError::invalid(format!(
-            "enter 1 to {MAX_DAYS} days, or nothing for a key that never expires"
-        ))),
+/// The buckets in the form, of which there is at least one.
+fn buckets(request: &UserRequest) -> Result<Vec<ContainerName>> {
+    let mut buckets = Vec::new();
+    for name in request.text("container").split(',').map(str::trim) {
+        s3::route::check_bucket_name(name)?;
+        buckets.push(name.parse()?);
     }
+    Ok(buckets)
 }
 
 /// Creates the key, and shows its secret.
 pub async fn create(request: &UserRequest) -> HandlerResult {
-    let expires = expiry(request).at("days")?;
+    let expires = expiry(request)?;
     let (read_only, verbs) = match request.text("rights") {
         "read" => (true, "reading"),
         "write" => (false, "reading and writing"),
         _ => return Err(ConsoleError::invalid("choose the rights of the key").at("rights")),
     };
-    let bucket = request.text("container").trim().parse::<ContainerName>().at("container")?;
-    s3::route::check_bucket_name(bucket.as_str()).at("container")?;
+    let buckets = buckets(request).at("container")?;
     let task = CreateKey {
         user: Some(owner(request)?),
-        buckets: Some(vec![bucket.clone()]),
+        buckets: Some(buckets.clone()),
         read_only,
         expires,
         ..CreateKey::default()
@@ -79,6 +74,11 @@ pub async fn create(request: &UserRequest) -> HandlerResult {
         Some(time) => format!("expires on {}", timestamp_seconds(time)),
         None => "never expires".to_owned(),
     };
-    let limits = format!("The key is limited to {verbs} in the bucket {bucket}, and {end}.");
-    show_new_key(request, &key, bucket.as_str(), Some(prose(&limits)))
+    let names = Vec::from_iter(buckets.iter().map(ContainerName::as_str));
+    let noun = if names.len() == 1 { "bucket" } else { "buckets" };
+    let text =
+        format!("The key is limited to {verbs} in the {noun} {}, and {end}.", names.join(", "));
+    let limits =
+        BucketLimits { first_bucket: names[0], text: prose(&text), is_read_only: read_only };
+    show_new_key(request, &key, Some(&limits))
 }
