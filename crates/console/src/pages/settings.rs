@@ -26,7 +26,7 @@ use askama::Template;
 use client::{Container, PolicyName, Versioning};
 use diagnosis::unwritable_policy;
 use gateway::{check_no_archive, public_apis, swift::quota};
-use model::{Action, Right, Sizes, units};
+use model::{Action, Frozen, Right, Sizes, units};
 use operate::tasks::{buckets::UpdateBucket, changes::QuotaChange};
 use operate::view::Facts;
 use s3::settings::kind_of;
@@ -46,11 +46,13 @@ struct SettingsPage {
     facts: Markup,
     replication: Option<Markup>,
     is_replica: bool,
+    is_frozen: bool,
     may_rewind: bool,
     may_write: bool,
     may_set_versions: bool,
     may_delete: bool,
     may_manage: bool,
+    may_freeze: bool,
     /// Each versioning mode's label, and whether it is the current mode.
     versionings: Vec<(String, bool)>,
     quota: String,
@@ -189,12 +191,14 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         facts: facts.markup(),
         replication: Box::pin(replication::facts(request, &container)).await?,
         is_replica: container.role.replica,
+        is_frozen: container.frozen == Frozen::Forever,
         may_rewind: container.versioning.keeps_versions()
             && container.may(Action::PutObject, Scope::Any),
         may_write: request.may(Right::Write),
         may_set_versions: shows_versioning && may_set_versions(request, &container),
         may_delete: may(Action::DeleteBucket),
         may_manage: request.may(Right::Manage),
+        may_freeze: request.may(Right::Cluster) && !container.role.replica,
         versionings: versioning_options(&container)
             .into_iter()
             .map(|mode| (versioning_label(mode), mode == container.versioning))
@@ -219,7 +223,7 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
     let folder = request.folder()?;
     let bucket = UserBucket::open(request, &folder).await?;
     let kind = match request.text("do") {
-        "versions" | "quota" | "storage" | "private" => None,
+        "versions" | "quota" | "storage" | "private" | "freeze" | "thaw" => None,
         "public" => Some(&POLICY),
         "allow-acls" | "block-acls" => Some(&PUBLIC_ACCESS),
         // No page has this form any more, but released versions accept the request.
@@ -276,6 +280,7 @@ async fn update_container(
             }
             task.quotas = QuotaChange::of_bytes(quota);
         }
+        action @ ("freeze" | "thaw") => task.frozen = Some(action == "freeze"),
         _ => {
             let chosen: Option<PolicyName> = request.optional("storage")?;
             let classes = request.gateway.storage_classes_uncached().await?;
