@@ -17,9 +17,11 @@ PAGES = Path(__file__).parents[2] / "crates/console/src/pages"
 # No field accepts this, and it would end any attribute or element that did not escape it.
 ODD = "\"'></textarea><b>&amp; /\t"
 POLICY = json.dumps({"Statement": {"Effect": "Allow", "Action": "s3:GetObject", "Resource": "*"}})
+PASSWORD_FIELDS = ("current", "password", "password_again")
 NO_ACTION, NO_BUCKET = {"do": "nothing"}, {"container": "missing"}
 
 SETTINGS, FOLDER, OBJECT = "settings?container=films", "folder?container=films", "object?container=films&name=o"
+KEY, NEW_KEY = "key?user=default:ann&id=KEY_ID", "key?user=default:ann"
 GROUP, USER = "identity?kind=group&name=staff", "user?user=default:ann"
 
 
@@ -56,6 +58,8 @@ TRUST = {"issuer": "https://sso.example", "audience": "a", "claim": "g=1"}
 FORMS = {
     "access.html": [
         "needs a single sign-on, and has no input",
+        [Refusal("access", "Change the password", dict.fromkeys(PASSWORD_FIELDS, "a secret"), "current"),
+         Refusal("access", "Change the password", {"password": "a secret"}, "password_again")],
         [Refusal("access", "Create the user", {"user": ODD, "role": "reader"}, "user"),
          Refusal("access", "Create the user", {"user": "misspelt:ann"}, "user", 404),
          Refusal("access", "Create the user", {"user": "default:ann"}, "user", 409)],
@@ -63,6 +67,14 @@ FORMS = {
     "access/bucket_key.html": [[
         Refusal("bucket-key", "Create the key", {"container": "films", "rights": "write", "days": "0"}, "days"),
         Refusal("bucket-key", "Create the key", {"container": "missing", "days": ""}, "container", 404)]],
+    "access/key_options.html": [
+        Refusal(KEY, "Set the expiry", {"days": "0"}, "days"),
+        Refusal(KEY, "Save the policy", {"policy": ODD}, "policy"),
+    ],
+    "access/new_key.html": [[
+        Refusal(NEW_KEY, "Create the key", {"days": "1", "policy": ODD}, "policy"),
+        Refusal(NEW_KEY, "Create the key", {"access_key": "IMPORTED"}, "secret_key"),
+        Refusal(NEW_KEY, "Create the key", {"access_key": ODD, "secret_key": "a secret"}, "access_key")]],
     "bulk/copy.html": [[
         Refusal(OBJECT, "Rename", {"to_name": "a/b"}, "to_name", after=("Rename…", {})),
         Refusal(OBJECT, "Rename", {"to_name": "o", "taken": "skip"}, "to_name", after=("Rename…", {})),
@@ -169,6 +181,7 @@ FORMS = {
                 {"versions": "paused: a write replaces the version written without versioning"}, status=409),
         Refusal(SETTINGS, "Set quota", {"quota": ODD}, "quota"),
         Refusal(SETTINGS, "Set policy", at="storage", forged={"storage": "EC124"}),
+        Refusal(SETTINGS, "Freeze the bucket", status=404, forged=NO_BUCKET),
         Refusal(SETTINGS, "Plan a rewind", {"to": "yesterday", "prefix": ODD}, "to"),
         Refusal(SETTINGS, "Delete the bucket…", status=404, forged=NO_BUCKET),
         Refusal("settings?container=music", "Let everybody read the objects", status=404, forged=NO_BUCKET),
@@ -249,7 +262,8 @@ def test_the_walk_knows_every_form():
 @pytest.mark.parametrize("refusal", REFUSALS)
 def test_a_refused_form_comes_back_with_its_error_and_input(own_store, refusal):
     browser = session(own_store, refusal.user) if refusal.user else own_store.operator
-    page = load(browser, refusal.page.replace("HOST", own_store.host_name))
+    link = refusal.page.replace("HOST", own_store.host_name)
+    page = load(browser, link.replace("KEY_ID", own_store.user("default:ann").access_key))
     home, label, typed = page, refusal.button, refusal.typed
     if refusal.after:
         button, earlier = refusal.after
@@ -273,6 +287,7 @@ def test_a_refused_form_comes_back_with_its_error_and_input(own_store, refusal):
     assert {pair for pair in kept.items() if pair[1] != "a secret"} <= set(shown.values())
     assert "a secret" not in answer.html and "<b>" not in answer.html and "data-live" not in answer.html
     assert not FLAG.search(answer.prose)
+    assert "(trace " not in shown.error.text and "target type" not in shown.error.text
 
     # The answer is at the action's URL, and its form still knows its page.
     if not refusal.returns:
