@@ -191,3 +191,11 @@ def test_an_operator_freezes_and_thaws_a_bucket(store, browser, main, bucket):
         assert log_in(store, main.name, main.password).post(page, {"do": action}).status_code == 403
         assert browser.post(page, {"do": action}).status_code == 303
         assert store.json("bucket", "show", "-a", "main", bucket)["frozen"] == frozen
+
+
+def test_a_property_of_a_bucket_is_set_and_removed(store, browser, bucket):
+    page = f"settings?account=main&container={bucket}"
+    for value in "ada", "":
+        assert browser.post(page, {"do": "property", "key": "owner", "value": value}).status_code == 303
+        assert store.json("bucket", "show", "-a", "main", bucket)["properties"].get("owner", "") == value
+        assert ("owner=ada" in browser.get(page).text) == bool(value)

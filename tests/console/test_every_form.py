@@ -181,6 +181,7 @@ FORMS = {
                 {"versions": "paused: a write replaces the version written without versioning"}, status=409),
         Refusal(SETTINGS, "Set quota", {"quota": ODD}, "quota"),
         Refusal(SETTINGS, "Set policy", at="storage", forged={"storage": "EC124"}),
+        Refusal(SETTINGS, "Set property", {"key": "swift:x-container-read", "value": ODD}, "key"),
         Refusal(SETTINGS, "Freeze the bucket", status=404, forged=NO_BUCKET),
         Refusal(SETTINGS, "Plan a rewind", {"to": "yesterday", "prefix": ODD}, "to"),
         Refusal(SETTINGS, "Delete the bucket…", status=404, forged=NO_BUCKET),

@@ -26,8 +26,11 @@ use askama::Template;
 use client::{Container, PolicyName, Versioning};
 use diagnosis::unwritable_policy;
 use gateway::{check_no_archive, public_apis, swift::quota};
-use model::{Action, Frozen, Right, Sizes, units};
-use operate::tasks::{buckets::UpdateBucket, changes::QuotaChange};
+use model::{Action, Frozen, Quota, Right, Sizes, units};
+use operate::tasks::{
+    buckets::UpdateBucket,
+    changes::{PropertyChange, QuotaChange, is_custom},
+};
 use operate::view::Facts;
 use s3::settings::kind_of;
 use serde_json::json;
@@ -168,6 +171,11 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         .add_name("storage policy", policy.unwrap_or(&map.default_policy).as_str())
         .add_text("locks", if shows_lock { "objects can be locked" } else { "" })
         .add_text("public", &publicity);
+    for (key, value) in &container.properties {
+        if may(Action::GetBucketLocation) && is_custom(key, Quota::CONTAINER_PROPERTIES) {
+            facts.add_name("property", &format!("{key}={value}"));
+        }
+    }
 
     let mut configs = Vec::new();
     for kind in kinds::ALL {
@@ -223,7 +231,7 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
     let folder = request.folder()?;
     let bucket = UserBucket::open(request, &folder).await?;
     let kind = match request.text("do") {
-        "versions" | "quota" | "storage" | "private" | "freeze" | "thaw" => None,
+        "versions" | "quota" | "storage" | "private" | "property" | "freeze" | "thaw" => None,
         "public" => Some(&POLICY),
         "allow-acls" | "block-acls" => Some(&PUBLIC_ACCESS),
         // No page has this form any more, but released versions accept the request.
@@ -280,6 +288,7 @@ async fn update_container(
             }
             task.quotas = QuotaChange::of_bytes(quota);
         }
+        "property" => task.properties = property_change(request)?,
         action @ ("freeze" | "thaw") => task.frozen = Some(action == "freeze"),
         _ => {
             let chosen: Option<PolicyName> = request.optional("storage")?;
@@ -299,6 +308,21 @@ async fn update_container(
     }
     task.apply(&request.task_context()).await?;
     Ok(None)
+}
+
+/// Sets one custom property, or removes it if the value is empty.
+fn property_change(request: &UserRequest) -> Result<PropertyChange> {
+    let key = request.required::<String>("key")?;
+    // Those can publish the bucket or fill it, and their own forms ask first.
+    if !is_custom(&key, Quota::CONTAINER_PROPERTIES) {
+        return Err(ConsoleError::invalid("this key is reserved for a setting").at("key"));
+    }
+    let mut change = PropertyChange::default();
+    match request.optional("value")? {
+        Some(value) => change.set = [(key, value)].into(),
+        None => change.remove.push(key),
+    }
+    Ok(change)
 }
 
 async fn change_config(

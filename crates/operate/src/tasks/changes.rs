@@ -72,7 +72,11 @@ impl PropertyChange {
 
     /// Adds the removals that `remove_others` stands for.
     pub(super) fn add_removals(&mut self, stored: Properties, quota_keys: [&str; 2]) {
-        let is_custom = |key: &String| !is_internal(key) && !quota_keys.contains(&key.as_str());
-        self.remove.extend(stored.into_keys().filter(is_custom));
+        self.remove.extend(stored.into_keys().filter(|key| is_custom(key, quota_keys)));
     }
+}
+
+/// Whether a property is the user's own: neither a quota, nor one that gateways manage.
+pub fn is_custom(key: &str, quota_keys: [&str; 2]) -> bool {
+    !is_internal(key) && !quota_keys.contains(&key)
 }
