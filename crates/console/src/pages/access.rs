@@ -19,13 +19,14 @@ use askama::Template;
 use audit::Event;
 use client::{
     AccessKeyId, ErrorKind, UserName,
-    admin::{AccessKey, Role, Suspension, User},
+    admin::{AccessKey, Role, User},
 };
 use iam::sts::assume;
 use model::{Action, Right};
 use operate::tasks::{
     bucket_key::describe_policy,
     keys::{CreateKey, DeleteKey, KeyView, UpdateKey},
+    users::suspension_label,
 };
 use s3::sts::TemporaryKey;
 
@@ -116,14 +117,6 @@ pub fn rights(role: Role) -> &'static str {
         Role::Member => "only what policies and ACLs grant",
         Role::Service => "act as a Swift service",
         Role::Viewer => "see health, activity and space",
-    }
-}
-
-/// Describes why a user is locked out.
-pub fn suspension_label(suspension: Suspension) -> &'static str {
-    match suspension {
-        Suspension::Account => "account suspended",
-        _ => "suspended",
     }
 }
 

@@ -5,18 +5,19 @@ use crate::{
     markup::{Markup, name},
     navigation::Section,
     pages::{
-        access::{password, render_key_list, roles, suspension_label, user_link},
+        access::{password, render_key_list, roles, user_link},
         share,
     },
     reply::{self, HandlerResult},
     request::UserRequest,
+    view::ToMarkup,
 };
 use askama::Template;
 use client::{
     ErrorKind, UserName,
     admin::{Role, Suspension},
 };
-use operate::tasks::users::{ChangedUser, CreateUser, DeleteUser, UpdateUser};
+use operate::tasks::users::{ChangedUser, CreateUser, DeleteUser, UpdateUser, UserView};
 
 #[derive(Template)]
 #[template(path = "user.html")]
@@ -25,7 +26,7 @@ struct UserPage {
     action: String,
     role: Role,
     roles: Vec<(Role, &'static str)>,
-    suspension: Option<&'static str>,
+    facts: Markup,
     /// Whether the suspension is the user's own.
     is_suspended: bool,
     revision: u64,
@@ -53,12 +54,12 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
             .into_iter()
             .filter(|(role, _)| user.name.check_role(*role).is_ok())
             .collect(),
-        suspension: user.suspension.map(suspension_label),
         is_suspended: user.suspension == Some(Suspension::User),
         revision: user.revision,
         is_self: user.name == request.user.name,
         keys: render_key_list(request, &user.name).await?,
         links: share::links::render(request, &user.name).await?,
+        facts: UserView::from(user.clone()).facts().markup(),
     };
     reply::page(Section::Access, &user.name.to_string(), &page)
 }

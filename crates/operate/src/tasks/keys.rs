@@ -1,11 +1,21 @@
 //! Access keys.
 
-use super::{DELETED, Deleted, Task, TaskContext, bucket_key::BucketKey, set_or_remove};
-use crate::usage;
+use super::{
+    DELETED, Deleted, Task, TaskContext,
+    bucket_key::{BucketKey, describe_policy},
+    set_or_remove,
+};
+use crate::{
+    usage,
+    view::{Facts, Table, Value},
+};
 use model::{AccessKey, AccessKeyId, AccountName, ContainerName, SecretKey, UserName};
 use s3::access::{BucketAccess, Policy};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+const HEADINGS: [&str; 7] =
+    ["Access key", "User", "State", "Policy", "Created", "Expires", "Last used"];
 
 /// An access key.
 #[derive(Serialize, JsonSchema)]
@@ -43,6 +53,45 @@ impl KeyView {
             expires: key.expires,
             last_used: key.last_used,
         }
+    }
+
+    /// The values under [`HEADINGS`].
+    fn values(&self) -> [Value; HEADINGS.len()] {
+        let time = |seconds: u64| Value::time(seconds.saturating_mul(1_000_000));
+        let state = match (self.expired, self.enabled) {
+            (true, _) => "expired",
+            (false, true) => "enabled",
+            (false, false) => "disabled",
+        };
+        let policy = match &self.policy {
+            Some(text) => describe_policy(text).map_or_else(|| "yes".into(), Value::name),
+            None => self.admin.then_some("admin").into(),
+        };
+        [
+            Value::name(&self.access_key),
+            Value::name(&self.user),
+            Value::from(state).alert_if(self.expired || !self.enabled),
+            policy,
+            Value::time(self.created),
+            self.expires.map(time).into(),
+            self.last_used.map_or_else(|| "not recorded".into(), time),
+        ]
+    }
+
+    pub fn facts(&self) -> Facts {
+        let mut facts = Facts::default();
+        for (heading, value) in HEADINGS.into_iter().zip(self.values()) {
+            facts.add(&heading.to_lowercase(), value);
+        }
+        facts
+    }
+
+    pub fn table(keys: &[Self]) -> Table {
+        let mut table = Table::new(&HEADINGS);
+        for key in keys {
+            table.row(key.values());
+        }
+        table
     }
 }
 

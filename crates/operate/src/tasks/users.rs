@@ -1,7 +1,11 @@
 //! Users.
 
 use super::{DELETED, Deleted, Task, TaskContext, no_such_account};
-use crate::{failure::AdvisedError, usage};
+use crate::{
+    failure::AdvisedError,
+    usage,
+    view::{Facts, Table, Value},
+};
 use model::{AccountName, ErrorKind, Role, Suspension, User, UserKey, UserName, text::shell_word};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -32,6 +36,46 @@ impl From<User> for UserView {
             suspended: user.suspension.is_some(),
             suspension: user.suspension,
         }
+    }
+}
+
+impl UserView {
+    fn state(&self) -> &'static str {
+        self.suspension.map_or("enabled", suspension_label)
+    }
+
+    pub fn facts(&self) -> Facts {
+        let mut facts = Facts::default();
+        facts
+            .add("user", Value::name(&self.user))
+            .add("account", self.account.as_ref().map(Value::name))
+            .add("role", self.role.to_string())
+            .add("state", Value::from(self.state()).alert_if(self.suspended))
+            .add("created", Value::time(self.created))
+            .add("changed", Value::time(self.changed));
+        facts
+    }
+
+    pub fn table(users: &[Self]) -> Table {
+        let mut table = Table::new(&["User", "Role", "Created", "Changed", "State"]);
+        for user in users {
+            table.row([
+                Value::name(&user.user),
+                user.role.to_string().into(),
+                Value::time(user.created),
+                Value::time(user.changed),
+                user.state().into(),
+            ]);
+        }
+        table
+    }
+}
+
+/// Describes why a user is locked out.
+pub fn suspension_label(suspension: Suspension) -> &'static str {
+    match suspension {
+        Suspension::Account => "account suspended",
+        _ => "suspended",
     }
 }
 

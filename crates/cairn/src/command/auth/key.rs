@@ -6,11 +6,11 @@ use crate::{
     command::common::{input, local_changes::LocalChanges, missing, session, timestamp},
     credentials,
     failure::usage,
-    output::{Output, Render, Table, printable, time},
+    output::{Output, Render, printable, time},
 };
 use client::{AccessKeyId, AccountName, ContainerName, Credentials, UserName};
 use operate::tasks::{
-    Task, TaskContext, bucket_key,
+    Task, TaskContext,
     keys::{CreateKey, DeleteKey, KeyView, ListKeys, UpdateKey},
 };
 use serde_json::json;
@@ -35,7 +35,10 @@ pub async fn run(command: KeyCommand, output: Output) -> anyhow::Result<()> {
         KeyAction::Create(args) => {
             Box::pin(create(&cx, args, &command.connection.access, output)).await?;
         }
-        KeyAction::List { user } => output.list(&ListKeys { user }.run(&cx).await?.keys, table)?,
+        KeyAction::List { user } => {
+            let keys = ListKeys { user }.run(&cx).await?.keys;
+            output.list(&keys, |keys| KeyView::table(keys).render())?;
+        }
         KeyAction::Set(args) => change(&cx, args, output).await?,
         KeyAction::Delete { access_key } => {
             DeleteKey { access_key: access_key.clone() }.run(&cx).await?;
@@ -219,35 +222,4 @@ async fn read_policy(file: Option<PathBuf>) -> anyhow::Result<Option<String>> {
 fn report(verb: &str, id: &AccessKeyId, output: Output) -> io::Result<()> {
     let json = serde_json::json!({ "access_key": id, verb: true });
     output.show(&json, |_| format!("{verb} access key {id}"))
-}
-
-fn state(view: &KeyView) -> &'static str {
-    if view.expired {
-        "expired"
-    } else if view.enabled {
-        "enabled"
-    } else {
-        "disabled"
-    }
-}
-
-fn table(views: &[KeyView]) -> String {
-    let mut table =
-        Table::new(&["ACCESS KEY", "USER", "STATE", "POLICY", "CREATED", "EXPIRES", "LAST USED"]);
-    for view in views {
-        table.row([
-            view.access_key.to_string(),
-            printable(&view.user.to_string()),
-            state(view).to_owned(),
-            match &view.policy {
-                Some(text) => bucket_key::describe_policy(text).unwrap_or_else(|| "yes".to_owned()),
-                None if view.admin => "admin".to_owned(),
-                None => "-".to_owned(),
-            },
-            time::rfc3339(view.created),
-            view.expires.map_or_else(|| "-".to_owned(), time::rfc3339_from_seconds),
-            view.last_used.map_or_else(|| "not recorded".to_owned(), time::rfc3339_from_seconds),
-        ]);
-    }
-    table.render()
 }

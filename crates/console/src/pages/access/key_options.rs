@@ -3,16 +3,19 @@
 use super::{create_key, new_key_id, show_new_key};
 use crate::{
     failure::{AtField, ConsoleError, Result},
-    format::timestamp_seconds,
     links::link,
     markup::{Markup, name},
     navigation::Section,
     reply::{self, HandlerResult},
     request::UserRequest,
+    view::ToMarkup,
 };
 use askama::Template;
 use client::{AccessKeyId, ErrorKind, SecretKey, UserName};
-use operate::tasks::keys::{CreateKey, checked_policy};
+use operate::tasks::{
+    Task,
+    keys::{CreateKey, ListKeys, checked_policy},
+};
 
 const DAY_SECONDS: u64 = 24 * 3600;
 const MAX_DAYS: u64 = 36_500;
@@ -28,29 +31,31 @@ struct NewKeyPage {
 #[derive(Template)]
 #[template(path = "access/key_options.html")]
 struct KeyOptionsPage {
-    id: AccessKeyId,
-    user: Markup,
+    facts: Markup,
     action: String,
-    expires: Option<String>,
     policy: String,
 }
 
 /// Renders the forms of a key, or without an ID the form for a new one.
 pub async fn show(request: &UserRequest) -> HandlerResult {
     let owner = request.required::<UserName>("user")?;
-    let user = name(&owner.to_string());
     let action = link("key", &[("user", &owner.to_string()), ("id", request.text("id"))]);
     let Some(id) = request.optional::<AccessKeyId>("id")? else {
-        let page = NewKeyPage { user, action, new_id: new_key_id(request) };
+        let page =
+            NewKeyPage { user: name(&owner.to_string()), action, new_id: new_key_id(request) };
         return reply::page(Section::Access, "New access key", &page);
     };
-    let keys = Box::pin(request.client().access_keys().list(Some(&owner))).await?;
-    let Some(key) = keys.into_iter().find(|key| key.id == id) else {
+    let task = ListKeys { user: Some(owner.clone()) };
+    let keys = Box::pin(task.run(&request.task_context())).await?.keys;
+    let Some(key) = keys.into_iter().find(|key| key.access_key == id) else {
         let text = format!("user {owner} has no access key {id}");
         return Err(ConsoleError::new(ErrorKind::NotFound, &text));
     };
-    let expires = key.expires.map(timestamp_seconds);
-    let page = KeyOptionsPage { id, user, action, expires, policy: key.policy.unwrap_or_default() };
+    let page = KeyOptionsPage {
+        facts: key.facts().markup(),
+        action,
+        policy: key.policy.unwrap_or_default(),
+    };
     reply::page(Section::Access, "Access key", &page)
 }
 

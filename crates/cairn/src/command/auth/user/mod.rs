@@ -8,13 +8,10 @@ use crate::{
     command::common::{input, session},
     credentials,
     failure::{chain, usage},
-    output::{Output, Render, Table, printable, time},
+    output::{Output, Render, printable},
 };
 use anyhow::Context;
-use client::{
-    Client, Credentials, UserKey, UserName,
-    admin::{Role, Suspension},
-};
+use client::{Client, Credentials, UserKey, UserName, admin::Role};
 use operate::tasks::{
     Task, TaskContext,
     users::{CreateUser, DeleteUser, GetUser, ListUsers, UpdateUser, UserView},
@@ -22,14 +19,6 @@ use operate::tasks::{
 use operator::ClientExt;
 use serde::Serialize;
 use std::path::{Path, PathBuf};
-
-fn state(view: &UserView) -> &'static str {
-    match view.suspension {
-        None => "enabled",
-        Some(Suspension::Account) => "account suspended",
-        Some(_) => "suspended",
-    }
-}
 
 /// A user that was created or changed, for `--json`.
 #[derive(Serialize)]
@@ -102,11 +91,13 @@ pub async fn run(command: UserCommand, output: Output) -> anyhow::Result<()> {
         UserAction::List { account } => {
             let account = account.as_deref().map(input::account).transpose()?;
             let cx = TaskContext::log_in(client.clone()).await?;
-            output.list(&ListUsers { account }.run(&cx).await?.users, table)?;
+            let users = ListUsers { account }.run(&cx).await?.users;
+            output.list(&users, |users| UserView::table(users).render())?;
         }
         UserAction::Show { selector } => {
             let task = GetUser { user: parse_user_name(&selector)? };
-            output.show(&task.run(&TaskContext::log_in(client.clone()).await?).await?, text)?;
+            let user = task.run(&TaskContext::log_in(client.clone()).await?).await?;
+            output.show(&user, |user| user.facts().render())?;
         }
         UserAction::Set { selector, role, key, new_key, suspension } => {
             let name = parse_user_name(&selector)?;
@@ -255,30 +246,4 @@ fn report(
         text
     })?;
     Ok(())
-}
-
-fn table(views: &[UserView]) -> String {
-    let mut table = Table::new(&["USER", "ROLE", "CREATED", "CHANGED", "STATE"]);
-    for view in views {
-        table.row([
-            printable(&view.user.to_string()),
-            view.role.to_string(),
-            time::rfc3339(view.created),
-            time::rfc3339(view.changed),
-            state(view).to_owned(),
-        ]);
-    }
-    table.render()
-}
-
-fn text(view: &UserView) -> String {
-    format!(
-        "user     {}\naccount  {}\nrole     {}\nstate    {}\ncreated  {}\nchanged  {}\n",
-        printable(&view.user.to_string()),
-        printable(view.account.as_ref().map_or("-", |account| account.as_str())),
-        view.role,
-        state(view),
-        time::rfc3339(view.created),
-        time::rfc3339(view.changed),
-    )
 }
