@@ -77,7 +77,7 @@ def change_password(session, current, new="the new one"):
 
 def outcomes(store, user, action):
     lines = map(json.loads, Path(store.directory, "audit.jsonl").read_text().split("\n")[:-1])
-    return [line["outcome"] for line in lines if (line.get("user"), line["action"]) == (user, action)]
+    return [line["result"] for line in lines if (line.get("user"), line["action"]) == (user, action)]
 
 
 def test_a_user_changes_their_own_password(store):
