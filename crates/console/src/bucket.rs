@@ -116,6 +116,12 @@ impl<'a> UserBucket<'a> {
         self.evaluate(action, scope, &|request| decide(request, &self.settings)).is_ok()
     }
 
+    /// Whether the user could do an action on the bucket if that had no policy.
+    pub fn may_by_own_rights(&self, action: Action) -> bool {
+        let settings = BucketSettings::default();
+        self.evaluate(action, Scope::Bucket, &|request| decide(request, &settings)).is_ok()
+    }
+
     /// Whether a policy denies an action on the bucket.
     pub fn denies(&self, action: Action) -> bool {
         let not_denied = |request: &AccessRequest<'_>| {

@@ -131,7 +131,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     }
     let may = |action| container.may(action, Scope::Bucket);
     // An admin whom the bucket's policy denies everything can still replace that policy.
-    if !may(Action::GetBucketPolicy) {
+    if !may(Action::GetBucketPolicy) || !container.may_by_own_rights(Action::GetBucketLocation) {
         container.require(Action::GetBucketLocation, Scope::Bucket)?;
     }
     let settings = &container.settings;
