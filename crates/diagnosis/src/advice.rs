@@ -38,7 +38,7 @@ pub use headline::{Headline, SafetyLevel};
 pub use hosts::problem_lines;
 pub use impact::Impact;
 pub use note::{Context, Note, Step, Wording, note_heading, problem_text};
-pub use recovery::{RecoveryProgress, RecoveryReport};
+pub use recovery::{RecoveryProgress, RecoveryReport, unregistered_text};
 pub use safety::PolicyRow;
 pub(crate) use situation::Situation;
 pub use speed::SpeedReport;

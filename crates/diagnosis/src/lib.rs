@@ -59,7 +59,7 @@ mod tests;
 pub use advice::{
     Advice, BriefReport, Context, Headline, Impact, Note, PolicyRow, RecoveryProgress,
     RecoveryReport, SafetyLevel, SpeedReport, Step, Topic, Wording, advice, note_heading,
-    pass_counts, problem_lines, problem_text, volume_state,
+    pass_counts, problem_lines, problem_text, unregistered_text, volume_state,
 };
 pub use explain::{Explanation, UsableChunks};
 pub use finding::{Finding, FullPart, Kind, List, Severity, details::RecoveryStep};

@@ -146,7 +146,10 @@ async fn check_searched(
     services.node.catch_up(services.node.directory()).await?;
     // Check the servers before reading the map, so that a volume which registers meanwhile is in the map.
     if let Some(server) = unregistered_servers(&services.node).await?.first() {
-        let why = format!("not every disk has been searched yet: {}", server.text());
+        let why = format!(
+            "not every disk has been searched yet: {}",
+            diagnosis::unregistered_text(server)
+        );
         return Err(conflict(why).into());
     }
     // The directory has no chunks, and searches no volumes.
