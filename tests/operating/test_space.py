@@ -116,6 +116,7 @@ def test_the_sum_of_the_space_agrees_with_du():
         def agreeing_report():
             report = store.json("usage", "--measure")
             on_disks = report["space"]["measurement"]["on_disks"]
+            assert report["space"]["measurement"]["chunk_files"] > 0
             actual = du(volumes)
             print(f"\nsum {report['sum']}, on the disks {on_disks}, du {actual}: {report['sum'] / actual - 1:+.4%}")
             assert report["sum"] == pytest.approx(actual, rel=0.02)

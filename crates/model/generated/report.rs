@@ -506,6 +506,8 @@ pub struct SpaceMeasurement {
     pub on_disks: u64,
     /// The volumes that are down or out, or did not respond.
     pub unmeasured_volumes: Vec<VolumeId>,
+    /// The number of chunk files that were measured; 0 from release 0.5.
+    pub chunk_files: u64,
 }
 /// The space on a cluster's volumes.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]

@@ -8677,6 +8677,9 @@ pub struct SpaceMeasurement {
     /// The volumes that are down or out, or did not respond.
     #[prost(uint32, repeated, tag = "20")]
     pub unmeasured_volumes: ::prost::alloc::vec::Vec<u32>,
+    /// The number of chunk files that were measured; 0 from release 0.5.
+    #[prost(uint64, tag = "21")]
+    pub chunk_files: u64,
 }
 /// The space on a cluster's volumes.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

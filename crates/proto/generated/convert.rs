@@ -90,7 +90,7 @@ convert!(
     SpaceMeasurement <= > v1::SpaceMeasurement { began, ended, sizes : OrDefault,
     encryption, discarded, inline, pack_unused, redundancy, missing, remote, unmeasured,
     checksums, rounding, deletions, unreferenced, trash, shared, volume_files, on_disks,
-    unmeasured_volumes }
+    unmeasured_volumes, chunk_files }
 );
 convert!(
     SpaceReport <= > v1::SpaceReport { time, capacity, free, forecast, measuring,

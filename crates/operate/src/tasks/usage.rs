@@ -100,6 +100,9 @@ pub fn measurement_view(space: &SpaceReport) -> View {
     table.total(["on the disks", &size(' ', measurement.on_disks)]);
     let age = format_duration(space.time.saturating_sub(measurement.ended) / 1_000_000);
     let mut view = View::of(format!("The disks were measured {age} ago."));
+    if measurement.chunk_files > 0 {
+        view.add(format!("They hold {}.", format_count(measurement.chunk_files, "chunk file")));
+    }
     view.add(table).add_all(diagnosis::space_notes(measurement));
     view
 }

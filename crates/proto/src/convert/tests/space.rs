@@ -69,6 +69,7 @@ fn space_reports_round_trip() {
             shared: 29,
             volume_files: 30,
             on_disks: 31,
+            chunk_files: 33,
             unmeasured_volumes: vec![32],
         }),
     });

@@ -62,6 +62,7 @@ fn record(node: &Node, outcome: Result<SpaceMeasurement, Error>) {
     match outcome {
         Ok(mut measurement) => {
             measurement.ended = node.time().max(report.time);
+            measurement.chunk_files = report.measured_files;
             report.measurement = Some(measurement);
         }
         Err(error) => report.failure = Some(error.message),
