@@ -1,10 +1,11 @@
 //! The footer at the end of a chunk, which describes the chunk.
 
-use crate::StripeGeometry;
+use crate::{StripeGeometry, frame::FrameIndex};
 use model::{AccountName, BlobId, ChunkName, ContainerName, Hash, Method, ObjectName, PolicyName};
 
-/// The version of the footer's body that this code writes.
-pub const FORMAT_VERSION: u16 = 1;
+/// The highest version of the footer's body, which adds the index of a compressed metachunk. Other metachunks keep
+/// version 1.
+pub const FORMAT_VERSION: u16 = 2;
 
 /// The last bytes of every chunk.
 pub const MAGIC: [u8; 8] = *b"CAIRNCK1";
@@ -12,7 +13,7 @@ pub const MAGIC: [u8; 8] = *b"CAIRNCK1";
 /// The bytes after the footer's body: its length, its checksum and the magic number.
 pub const FOOTER_TAIL_BYTES: usize = 16;
 
-/// Maximum length of a footer, body and tail. Its names take at most 1568 bytes, so later versions can add fields.
+/// Maximum length of a footer, body and tail. Its names take at most 1568 bytes, and its index 2021.
 pub const MAX_FOOTER_BYTES: usize = 4096;
 
 /// Why a footer is invalid, or not the expected one.
@@ -75,8 +76,10 @@ pub struct StoredFooter {
     pub metachunk: u32,
     /// Position in the metachunk.
     pub position: u8,
-    /// The metachunk's length in bytes, at least 1.
+    /// The metachunk's stored length in bytes, at least 1.
     pub length: u64,
+    /// The index of a compressed metachunk, with its plain length.
+    pub frames: Option<FrameIndex>,
     /// BLAKE3 over the CRC-32s of the metachunk's stripes.
     pub stripes_hash: Hash,
     /// The storage policy that the chunk was written with.
@@ -94,6 +97,11 @@ impl StoredFooter {
         StripeGeometry::new(self.method)
     }
 
+    /// The bytes of object data in the metachunk.
+    pub fn plain_length(&self) -> u64 {
+        self.frames.as_ref().map_or(self.length, FrameIndex::length)
+    }
+
     /// The length of the chunk without the footer.
     pub fn body_bytes(&self) -> u64 {
         self.geometry().body_bytes(self.length)
@@ -102,7 +110,8 @@ impl StoredFooter {
     /// The footer's bytes, body and tail, as they follow the last block.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(256);
-        out.extend(FORMAT_VERSION.to_le_bytes());
+        let version = if self.frames.is_some() { FORMAT_VERSION } else { 1 };
+        out.extend(version.to_le_bytes());
         out.extend(self.origin.as_bytes());
         out.extend(self.content.as_bytes());
         out.extend(self.metachunk.to_le_bytes());
@@ -117,6 +126,10 @@ impl StoredFooter {
             // Names are limited to far less than 64 KiB.
             out.extend((text.len() as u16).to_le_bytes());
             out.extend(text.as_bytes());
+        }
+        if let Some(frames) = &self.frames {
+            out.extend(frames.length().to_le_bytes());
+            out.extend(frames.encode());
         }
         out.extend((out.len() as u32).to_le_bytes());
         out.extend(crc32fast::hash(&out).to_le_bytes());
@@ -149,7 +162,7 @@ impl StoredFooter {
     fn parse_body(body: &[u8]) -> Result<Self, FooterError> {
         let mut fields = FieldReader(body);
         let version = u16::from_le_bytes(fields.take("version")?);
-        if version != FORMAT_VERSION {
+        if !(1..=FORMAT_VERSION).contains(&version) {
             return Err(FooterError::Version { version });
         }
         let origin = BlobId(fields.take("origin")?);
@@ -171,6 +184,13 @@ impl StoredFooter {
         if method.to_string() != method_text {
             return Err(FooterError::Field { field });
         }
+        let mut frames = None;
+        if version > 1 {
+            let plain = u64::from_le_bytes(fields.take("plain length")?);
+            let index =
+                FrameIndex::parse(std::mem::take(&mut fields.0), origin, metachunk, plain, length);
+            frames = Some(index.map_err(|_| FooterError::Field { field: "index" })?);
+        }
         if !fields.0.is_empty() {
             return Err(FooterError::Field { field: "end" });
         }
@@ -180,6 +200,7 @@ impl StoredFooter {
             metachunk,
             position,
             length,
+            frames,
             stripes_hash: stripes,
             policy,
             method,

@@ -3,6 +3,7 @@
 //! - [`StripeGeometry`] and [`Stripe`]: all lengths and offsets, from the metachunk's length.
 //! - [`BlockSeed`], [`StripeHasher`] and [`ParsedBlock`]: compute and verify the checksums of blocks.
 //! - [`StoredFooter`]: the description at the end of a chunk.
+//! - [`frame`]: compresses the data of a metachunk before it is cut into stripes.
 //! - [`ChunkVerifier`]: verifies a whole chunk while it streams.
 //! - [`read`]: reads a metachunk although chunks are missing, slow or corrupt.
 //!
@@ -31,6 +32,7 @@
 
 mod block;
 mod footer;
+pub mod frame;
 mod geometry;
 pub mod read;
 mod verifier;

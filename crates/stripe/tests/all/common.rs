@@ -46,6 +46,7 @@ pub fn chunk(method: Method, position: u8, content: &[u8]) -> (Bytes, StoredFoot
         account: "acme".parse().unwrap(),
         container: "stones".parse().unwrap(),
         object: "cairn.txt".parse().unwrap(),
+        frames: None,
     };
     out.extend(footer.encode());
     (out.into(), footer)

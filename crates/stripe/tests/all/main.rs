@@ -4,4 +4,5 @@
 mod chunk;
 mod common;
 mod document;
+mod frames;
 mod geometry;
