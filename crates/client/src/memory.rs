@@ -65,6 +65,11 @@ impl TransferMemory {
         BudgetedBuffer { memory: self.buffers.take(bytes), _permit: permit }
     }
 
+    /// Returns a buffer for data that gets its permit when it is queued.
+    pub(crate) fn unreserved_buffer(&self, bytes: usize) -> BudgetedBuffer {
+        self.buffer_for(MemoryPermit { _permits: (None, None) }, bytes)
+    }
+
     /// Returns a buffer that is larger than the permit, or the permit if the process cannot spare so much.
     pub(crate) fn larger_buffer(
         &self,
@@ -108,8 +113,8 @@ pub(crate) struct BudgetedBuffer {
     _permit: MemoryPermit,
 }
 
-impl BudgetedBuffer {
-    pub(crate) fn as_mut(&mut self) -> &mut [u8] {
+impl AsMut<[u8]> for BudgetedBuffer {
+    fn as_mut(&mut self) -> &mut [u8] {
         self.memory.as_mut()
     }
 }

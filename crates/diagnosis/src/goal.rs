@@ -55,6 +55,11 @@ impl Survey {
         newest.cloned().unwrap_or_default()
     }
 
+    /// The bytes of objects that compression saves, before redundancy, as of the last census.
+    pub fn saved_by_compression(&self) -> u64 {
+        self.stored().map(|data| data.saved_bytes).sum()
+    }
+
     fn stored(&self) -> impl Iterator<Item = &StoredData> + Clone {
         self.censuses().flat_map(|census| &census.stored)
     }

@@ -58,6 +58,7 @@ impl CensusBuilder {
             objects: 1,
             bytes,
             stored_bytes,
+            saved_bytes: 0,
             locked_objects: is_locked.into(),
             locked_bytes: if is_locked { bytes } else { 0 },
         });
@@ -74,6 +75,7 @@ impl CensusBuilder {
         sum.objects += data.objects;
         sum.bytes += data.bytes;
         sum.stored_bytes += data.stored_bytes;
+        sum.saved_bytes += data.saved_bytes;
         sum.locked_objects += data.locked_objects;
         sum.locked_bytes += data.locked_bytes;
     }
@@ -93,8 +95,11 @@ impl CensusBuilder {
                 && !self.off.contains(&volume)
         });
         let stored = extent.metachunks.iter().map(|metachunk| {
-            extent.method.chunk_bytes(metachunk.length) * metachunk.durable() as u64
+            extent.method.chunk_bytes(metachunk.stored_length()) * metachunk.durable() as u64
         });
+        // A pack's live objects get their share of what the whole pack saves.
+        let saved = u128::from(extent.saved_bytes()) * u128::from(usage.bytes)
+            / u128::from(extent.length().max(1));
         self.add_stored(StoredData {
             policy: extent.policy.clone(),
             method: Some(extent.method),
@@ -104,6 +109,7 @@ impl CensusBuilder {
             objects: usage.objects,
             bytes: usage.bytes,
             stored_bytes: stored.sum(),
+            saved_bytes: saved as u64,
             locked_objects: locked.objects,
             locked_bytes: locked.bytes,
         });
@@ -121,7 +127,7 @@ impl CensusBuilder {
             domains.clear();
             for (position, volume) in metachunk.volumes.iter().enumerate() {
                 let Some(volume) = *volume else { continue };
-                let load = Load { chunks: 1, bytes: method.chunk_bytes(metachunk.length) };
+                let load = Load { chunks: 1, bytes: method.chunk_bytes(metachunk.stored_length()) };
                 *self.volumes.entry(volume).or_default() += load;
                 if lost_positions >> position & 1 == 1 {
                     self.damaged.insert(volume);

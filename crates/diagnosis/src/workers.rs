@@ -83,11 +83,12 @@ impl Survey {
                 health.late =
                     self.censuses().any(|census| census.took > self.settings.period_micros(worker));
             }
-            Worker::Moves => self.add_passes(&mut health, |report| &report.moves),
+            Worker::Moves => self.add_passes(&mut health, |report| Some(&report.moves)),
             Worker::Comparison => {
-                self.add_passes(&mut health, |report| &report.comparison);
+                self.add_passes(&mut health, |report| Some(&report.comparison));
                 health.permille = self.reconciliation_permille();
             }
+            Worker::Reencode => self.add_passes(&mut health, |report| report.compression.as_ref()),
             Worker::Scrub => self.add_scrubs(&mut health),
             Worker::Backup => {
                 health.proof = reports().filter_map(|report| report.last_backup).max();
@@ -98,8 +99,12 @@ impl Survey {
         health
     }
 
-    fn add_passes(&self, health: &mut WorkerHealth, passes_of: fn(&PartitionReport) -> &Passes) {
-        let all_passes = || self.partitions.values().map(passes_of);
+    fn add_passes(
+        &self,
+        health: &mut WorkerHealth,
+        passes_of: fn(&PartitionReport) -> Option<&Passes>,
+    ) {
+        let all_passes = || self.partitions.values().filter_map(passes_of);
         let last_passes: Vec<_> = all_passes().filter_map(|passes| passes.last.as_ref()).collect();
         let is_complete = last_passes.len() == self.map.partitions.len();
         let requested = self.settings.of(health.worker).requested;

@@ -3,6 +3,7 @@
 //! The packer reads and moves a partition's data through a [`PartitionHandle`]. The node calls the packer
 //! through [`PackerBackend`]. A node without a packer accepts no inline data.
 
+mod compression;
 mod handle;
 mod locks;
 mod placement;

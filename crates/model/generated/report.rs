@@ -508,6 +508,8 @@ pub struct SpaceMeasurement {
     pub unmeasured_volumes: Vec<VolumeId>,
     /// The number of chunk files that were measured; 0 from release 0.5.
     pub chunk_files: u64,
+    /// What compression saves, before redundancy.
+    pub compression: u64,
 }
 /// The space on a cluster's volumes.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
@@ -591,6 +593,8 @@ pub struct PartitionReport {
     pub weakened: bool,
     /// The state of re-encoding.
     pub reencode: ReencodeStatus,
+    /// The passes that compress stored data; absent from release 0.5.
+    pub compression: Option<Passes>,
 }
 /// The state of re-encoding in a partition.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
@@ -689,6 +693,8 @@ pub struct StoredData {
     pub locked_objects: u64,
     /// Their bytes.
     pub locked_bytes: u64,
+    /// The part of `bytes` that compression saves.
+    pub saved_bytes: u64,
 }
 /// What an operator allows a worker now.
 #[derive(Debug, Clone, PartialEq, Eq, Copy, Default)]

@@ -51,3 +51,6 @@ pub const VIEWERS: u32 = 15;
 
 /// The feature level from which an access key can be made for the admin API.
 pub const ADMIN_KEYS: u32 = 15;
+
+/// The feature level from which data is compressed.
+pub const COMPRESSION: u32 = 15;

@@ -67,7 +67,7 @@ pub use cluster::sets::{
 pub use cluster::volume_status::{Drive, SPIN_UP_TIME, ScrubStatus, Standing, Vitals};
 pub use cluster::{trial, volume_start};
 pub use data::bucket::{Claim, DEFAULT_BLOCK, DocumentKind, Documents, MAX_DOCUMENT_BYTES};
-pub use data::chunk::{ChunkName, Extent, Metachunk};
+pub use data::chunk::{ChunkName, Compression, Extent, Metachunk};
 pub use data::description::{
     Checksum, ChecksumAlgorithm, Description, DescriptionChanges, Header, Headers, Notes, Tags,
     redirects_of,

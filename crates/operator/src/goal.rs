@@ -46,4 +46,11 @@ impl Cluster {
         let request = v1::SetMinParityRequest { request_id, parity: parity.into() };
         self.metadata.set_min_parity(request).await
     }
+
+    /// Turns the compression of new data on or off. Stored data stays as it is.
+    #[boxed]
+    pub async fn set_compression(&self, on: bool) -> Result<(), Error> {
+        let request_id = self.metadata.request_id();
+        self.metadata.set_compression(v1::SetCompressionRequest { request_id, on }).await
+    }
 }

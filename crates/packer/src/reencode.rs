@@ -11,7 +11,9 @@
 //! | `jobs` | running jobs, and the retries of failed ones |
 //! | `requests` | finds the work of transitions, in turns by account |
 //! | `goals` | finds the work of goals, the weakest data first |
+//! | `compression` | the pass that compresses stored data |
 
+mod compression;
 mod convert;
 mod goals;
 mod jobs;
@@ -22,12 +24,16 @@ mod segment;
 
 pub(crate) use convert::Converter;
 
+use convert::Conversion;
 use goals::GoalWalk;
 use jobs::ReencodeJobs;
 use model::Error;
 use requests::RequestScans;
 use std::{sync::Arc, time::Duration};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::{
+    task::JoinSet,
+    time::{Instant, sleep, timeout},
+};
 use work::{BackgroundTask, NextStep, WorkMeter};
 
 /// The time between checks while the partition applies no command.
@@ -41,6 +47,7 @@ pub(crate) async fn serve(converter: Converter) {
         jobs: ReencodeJobs::new(converter.clone()),
         requests: RequestScans::default(),
         goals: GoalWalk::default(),
+        pass: JoinSet::new(),
         next_check: Instant::now(),
     };
     converter.blobs.partition.run_reencoder(new).await;
@@ -52,11 +59,35 @@ struct ReencodeWorker {
     jobs: ReencodeJobs,
     requests: RequestScans,
     goals: GoalWalk,
+    /// The running pass, if there is one.
+    pass: JoinSet<Result<(), Error>>,
     next_check: Instant,
+}
+
+impl ReencodeWorker {
+    /// Reports how a pass has ended, and starts one that is requested.
+    fn check_pass(&mut self, meter: &WorkMeter) -> Result<(), Error> {
+        if let Some(ended) = self.pass.try_join_next() {
+            ended.map_err(|error| Error::internal(error.to_string()))??;
+        }
+        if self.pass.is_empty()
+            && let Some(pass) = self.converter.blobs.partition.requested_pass()?
+        {
+            let conversion = Conversion {
+                converter: self.converter.clone(),
+                owner: None,
+                meter: meter.clone(),
+                goal_progressed: Arc::default(),
+            };
+            self.pass.spawn(Box::pin(conversion.run_pass(pass)));
+        }
+        Ok(())
+    }
 }
 
 impl BackgroundTask for ReencodeWorker {
     async fn step(&mut self, meter: &WorkMeter) -> Result<NextStep, Error> {
+        self.check_pass(meter)?;
         let (partition, interval) =
             (&self.converter.blobs.partition, self.converter.config.check_interval);
         let (mut applied, now, waiting) =

@@ -34,8 +34,10 @@ pub fn plan_move(
     let readable = (0u8..).zip(&metachunk.volumes).filter_map(|(position, id)| {
         Some((position, find_volume((*id)?).filter(|volume| volume.liveness == Liveness::Up)?))
     });
-    let (bytes, class) =
-        (method.chunk_bytes(metachunk.length) as f64, domains.class_of(&metachunk.volumes));
+    let (bytes, class) = (
+        method.chunk_bytes(metachunk.stored_length()) as f64,
+        domains.class_of(&metachunk.volumes),
+    );
     let draining =
         readable.clone().find(|(_, volume)| volume.administrative == Administrative::Draining);
     if let Some((position, from)) = draining {
@@ -180,6 +182,7 @@ mod tests {
             write: WriteId(1),
             volumes: locations,
             rewritten: Vec::new(),
+            compression: None,
         };
         let (mut all_volumes, loads) = volumes(&vec![metachunk.clone(); 900]);
         all_volumes
@@ -228,7 +231,13 @@ mod tests {
 
     fn metachunk_on(volumes: &[u32]) -> Metachunk {
         let volumes = volumes.iter().map(|id| Some(VolumeId(*id))).collect();
-        Metachunk { length: 1_000_000, write: WriteId(1), volumes, rewritten: Vec::new() }
+        Metachunk {
+            length: 1_000_000,
+            write: WriteId(1),
+            volumes,
+            rewritten: Vec::new(),
+            compression: None,
+        }
     }
 
     #[test]
@@ -292,7 +301,13 @@ mod tests {
         let metachunk = |n: u32| {
             let volumes =
                 (0..3).map(|host| Some(VolumeId(1 + 2 * host + (n >> host & 1)))).collect();
-            Metachunk { length: 1_000_000, write: WriteId(1), volumes, rewritten: Vec::new() }
+            Metachunk {
+                length: 1_000_000,
+                write: WriteId(1),
+                volumes,
+                rewritten: Vec::new(),
+                compression: None,
+            }
         };
         let mut metachunks: Vec<_> = (0..1600).map(metachunk).collect();
         let (initial_volumes, loads) = volumes(&metachunks);

@@ -190,6 +190,8 @@ pub struct Metachunk {
     /// Positions that were rebuilt or moved after the upload, with the write id of the newer chunk.
     #[prost(message, repeated, tag = "4")]
     pub rewritten: ::prost::alloc::vec::Vec<metachunk::Rewritten>,
+    #[prost(message, optional, tag = "5")]
+    pub compression: ::core::option::Option<Compression>,
 }
 /// Nested message and enum types in `Metachunk`.
 pub mod metachunk {
@@ -200,6 +202,15 @@ pub mod metachunk {
         #[prost(uint64, tag = "2")]
         pub write: u64,
     }
+}
+/// The fields are as in `model::Compression`. The method of an extent with such a metachunk begins
+/// with "zstd+", which release 0.5 cannot parse: it would take the stored bytes for the object's.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Compression {
+    #[prost(uint64, tag = "1")]
+    pub stored: u64,
+    #[prost(bytes = "vec", tag = "2")]
+    pub index: ::prost::alloc::vec::Vec<u8>,
 }
 /// A run of metachunks written under one blob id.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -955,6 +966,8 @@ pub struct Goals {
     /// The least parity that new data may have.
     #[prost(uint32, tag = "4")]
     pub min_parity: u32,
+    #[prost(bool, tag = "5")]
+    pub compression_off: bool,
 }
 /// The result of a gateway's last check of a Vault.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2052,6 +2065,9 @@ pub struct PrepareResponse {
     /// The lifetime of the capabilities. The next call issues new ones.
     #[prost(uint32, tag = "32")]
     pub capability_seconds: u32,
+    /// Whether the data may be compressed.
+    #[prost(bool, tag = "33")]
+    pub compress: bool,
 }
 /// An extent in a commit, with either its metachunks or the number of metachunks that were staged
 /// before with StagePage. All extents of a commit together have at most 32 metachunks. Field names
@@ -4401,6 +4417,8 @@ pub struct Label {
     pub container: ::prost::alloc::string::String,
     #[prost(string, tag = "8")]
     pub object: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "9")]
+    pub compression: ::core::option::Option<Compression>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TrashRequest {
@@ -8680,6 +8698,9 @@ pub struct SpaceMeasurement {
     /// The number of chunk files that were measured; 0 from release 0.5.
     #[prost(uint64, tag = "21")]
     pub chunk_files: u64,
+    /// What compression saves, before redundancy.
+    #[prost(uint64, tag = "22")]
+    pub compression: u64,
 }
 /// The space on a cluster's volumes.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -8852,6 +8873,9 @@ pub mod upkeep_report {
         /// The state of re-encoding.
         #[prost(message, optional, tag = "12")]
         pub reencode: ::core::option::Option<Reencode>,
+        /// The passes that compress stored data; absent from release 0.5.
+        #[prost(message, optional, tag = "13")]
+        pub compression: ::core::option::Option<super::Passes>,
     }
     /// The state of re-encoding in a partition.
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -9001,6 +9025,9 @@ pub mod census {
         /// Their bytes.
         #[prost(uint64, tag = "10")]
         pub locked_bytes: u64,
+        /// The part of `bytes` that compression saves.
+        #[prost(uint64, tag = "11")]
+        pub saved_bytes: u64,
     }
     #[derive(
         Clone,
@@ -9230,6 +9257,13 @@ pub struct SetMinParityRequest {
     /// 0 allows every policy.
     #[prost(uint32, tag = "2")]
     pub parity: u32,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetCompressionRequest {
+    #[prost(bytes = "vec", tag = "1")]
+    pub request_id: ::prost::alloc::vec::Vec<u8>,
+    #[prost(bool, tag = "2")]
+    pub on: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SetGoalRequest {
@@ -9616,6 +9650,17 @@ pub mod upkeep_client {
                 request.into_request(),
             )
         }
+        /// Turns the compression of new data on or off. Served by the leader of the directory partition.
+        pub fn set_compression(
+            &mut self,
+            request: impl tonic::IntoRequest<super::SetCompressionRequest>,
+        ) -> UnaryCall<'_, super::Empty> {
+            client::unary(
+                &mut self.inner,
+                "/cairn.v1.Upkeep/SetCompression",
+                request.into_request(),
+            )
+        }
         /// Ends the warning about a separate gateway that will not return. The client calls every node.
         pub fn forget_gateway(
             &mut self,
@@ -9783,6 +9828,11 @@ pub mod upkeep_server {
             &self,
             request: tonic::Request<super::SetMinParityRequest>,
         ) -> tonic::Result<tonic::Response<super::Empty>>;
+        /// Turns the compression of new data on or off. Served by the leader of the directory partition.
+        async fn set_compression(
+            &self,
+            request: tonic::Request<super::SetCompressionRequest>,
+        ) -> tonic::Result<tonic::Response<super::Empty>>;
         /// Ends the warning about a separate gateway that will not return. The client calls every node.
         async fn forget_gateway(
             &self,
@@ -9900,6 +9950,9 @@ pub mod upkeep_server {
                 }
                 "/cairn.v1.Upkeep/SetMinParity" => {
                     call.unary(|service, request| service.set_min_parity(request))
+                }
+                "/cairn.v1.Upkeep/SetCompression" => {
+                    call.unary(|service, request| service.set_compression(request))
                 }
                 "/cairn.v1.Upkeep/ForgetGateway" => {
                     call.unary(|service, request| service.forget_gateway(request))
@@ -14017,6 +14070,7 @@ crate::rpc::impl_payload!(SessionRef);
 crate::rpc::impl_payload!(SetAccountMirrorRequest);
 crate::rpc::impl_payload!(SetAccountMirrorResponse);
 crate::rpc::impl_payload!(SetBucketSiteRequest);
+crate::rpc::impl_payload!(SetCompressionRequest);
 crate::rpc::impl_payload!(SetFrozenRequest);
 crate::rpc::impl_payload!(SetGoalRequest);
 crate::rpc::impl_payload!(SetMinParityRequest);

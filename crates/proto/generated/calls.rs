@@ -103,7 +103,9 @@ macro_rules! routed_calls {
         upkeep_client::UpkeepClient::set_goal(request : proto::v1::SetGoalRequest) as
         SetGoalRequest -> () } $then ! { Directory Write
         upkeep_client::UpkeepClient::set_min_parity(request :
-        proto::v1::SetMinParityRequest) as SetMinParityRequest -> () } $then ! { Node
+        proto::v1::SetMinParityRequest) as SetMinParityRequest -> () } $then ! {
+        Directory Write upkeep_client::UpkeepClient::set_compression(request :
+        proto::v1::SetCompressionRequest) as SetCompressionRequest -> () } $then ! { Node
         Write upkeep_client::UpkeepClient::forget_gateway(request :
         proto::v1::ForgetGatewayRequest) as ForgetGatewayRequest -> () } $then ! {
         Partition Write upkeep_client::UpkeepClient::confirm_clock(request :
@@ -465,6 +467,7 @@ macro_rules! served_calls {
         $crate::v1::ActivityResponse; set_worker : $crate::v1::SetWorkerRequest =>
         $crate::v1::SetWorkerResponse; set_goal : $crate::v1::SetGoalRequest =>
         $crate::v1::Empty; set_min_parity : $crate::v1::SetMinParityRequest =>
+        $crate::v1::Empty; set_compression : $crate::v1::SetCompressionRequest =>
         $crate::v1::Empty; forget_gateway : $crate::v1::ForgetGatewayRequest =>
         $crate::v1::Empty; confirm_clock : $crate::v1::ConfirmClockRequest =>
         $crate::v1::Empty; mark_volume : $crate::v1::MarkVolumeRequest =>

@@ -90,7 +90,7 @@ convert!(
     SpaceMeasurement <= > v1::SpaceMeasurement { began, ended, sizes : OrDefault,
     encryption, discarded, inline, pack_unused, redundancy, missing, remote, unmeasured,
     checksums, rounding, deletions, unreferenced, trash, shared, volume_files, on_disks,
-    unmeasured_volumes, chunk_files }
+    unmeasured_volumes, chunk_files, compression }
 );
 convert!(
     SpaceReport <= > v1::SpaceReport { time, capacity, free, forecast, measuring,
@@ -107,7 +107,7 @@ convert!(
 convert!(
     PartitionReport <= > v1::upkeep_report::Partition { partition, term, census, current,
     counting, off, queued, comparison : OrDefault, moves : OrDefault, goals : OrDefault,
-    weakened, reencode : OrDefault }
+    weakened, reencode : OrDefault, compression }
 );
 convert!(
     ReencodeStatus <= > v1::upkeep_report::Reencode { busy, per_second, trouble, queued,
@@ -124,7 +124,7 @@ convert!(
 );
 convert!(
     StoredData <= > v1::census::Stored { policy, method, class, kind, margins, objects,
-    bytes, stored_bytes, locked_objects, locked_bytes }
+    bytes, stored_bytes, locked_objects, locked_bytes, saved_bytes }
 );
 convert!(WorkerLimits <= > v1::report_workers_response::Limits { paused, rate });
 convert!(MembersReport <= > v1::MembersReport { nodes, groups, changed });

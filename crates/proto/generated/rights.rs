@@ -1382,6 +1382,15 @@ pub(super) static TABLE: &[(&str, &[Rpc])] = &[
                 decode: decode::<crate::v1::SetMinParityRequest>,
             },
             Rpc {
+                name: "SetCompression",
+                right: Right::Cluster,
+                action: Action::CairnSetCompression,
+                effect: Effect::Settings,
+                is_open_to_access_keys: false,
+                is_open_to_viewers: false,
+                decode: decode::<crate::v1::SetCompressionRequest>,
+            },
+            Rpc {
                 name: "ForgetGateway",
                 right: Right::Cluster,
                 action: Action::CairnForgetGateway,
@@ -3383,6 +3392,25 @@ impl ResourceNames for crate::v1::ScanAheadRequest {}
 impl ResourceNames for crate::v1::SessionRef {}
 impl ResourceNames for crate::v1::SetAccountMirrorRequest {}
 impl ResourceNames for crate::v1::SetBucketSiteRequest {}
+impl ResourceNames for crate::v1::SetCompressionRequest {
+    fn audit_targets(&self) -> Vec<String> {
+        [
+            choose_phrases(
+                Some(true),
+                {
+                    let mut texts = Vec::new();
+                    for value0 in std::iter::once(self).flat_map(|message| [&message.on])
+                    {
+                        texts.push(format!("{}", value0));
+                    }
+                    texts
+                },
+                Vec::new(),
+            ),
+        ]
+            .concat()
+    }
+}
 impl ResourceNames for crate::v1::SetFrozenRequest {
     fn account(&self) -> Option<&str> {
         Some(&self.account)
@@ -4330,7 +4358,8 @@ macro_rules! impl_for_requests_without_extra_checks {
         $crate::v1::ResolveContentRequest {} impl $name for $crate::v1::ScanAheadRequest
         {} impl $name for $crate::v1::SessionRef {} impl $name for
         $crate::v1::SetAccountMirrorRequest {} impl $name for
-        $crate::v1::SetBucketSiteRequest {} impl $name for $crate::v1::SetGoalRequest {}
+        $crate::v1::SetBucketSiteRequest {} impl $name for
+        $crate::v1::SetCompressionRequest {} impl $name for $crate::v1::SetGoalRequest {}
         impl $name for $crate::v1::SetMinParityRequest {} impl $name for
         $crate::v1::SetPoliciesBindRequest {} impl $name for
         $crate::v1::SetPolicyClassRequest {} impl $name for $crate::v1::SetPolicyRequest

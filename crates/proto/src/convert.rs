@@ -54,8 +54,8 @@ pub use user::{role_from, role_to};
 
 use crate::v1::{self, metachunk::Rewritten};
 use model::{
-    Account, BlobId, Container, ContainerEntry, ContainerId, Error, Extent, Frozen, JobId,
-    Metachunk, Properties, Versioning, VolumeId, WriteId,
+    Account, BlobId, Compression, Container, ContainerEntry, ContainerId, Error, Extent, Frozen,
+    JobId, Metachunk, Properties, Versioning, VolumeId, WriteId,
 };
 
 /// The number of [`Versioning::Paused`] in requests.
@@ -63,6 +63,9 @@ const PAUSED_NUMBER: i64 = 1 << 32;
 
 /// The base of the number of [`Versioning::Newest`] in requests. The number of versions to keep is added to it.
 const NEWEST_BASE: i64 = 1 << 33;
+
+/// Precedes the method of an extent that has compressed metachunks.
+const COMPRESSED: &str = "zstd+";
 
 /// Maximum number of metachunks of an extent in one message.
 const MAX_METACHUNKS: usize = 65_536;
@@ -238,10 +241,12 @@ impl From<Container> for v1::Container {
     }
 }
 
+convert_infallible!(Compression <=> v1::Compression { stored, index });
+
 impl TryFrom<v1::Metachunk> for Metachunk {
     type Error = Error;
     fn try_from(m: v1::Metachunk) -> Result<Self, Error> {
-        let v1::Metachunk { length, write, volumes, rewritten } = m;
+        let v1::Metachunk { length, write, volumes, rewritten, compression } = m;
         if volumes.len() > model::MAX_WIDTH || rewritten.len() > model::MAX_WIDTH {
             return Err(Error::invalid(format!(
                 "a metachunk has {} positions; at most {} are possible",
@@ -251,6 +256,7 @@ impl TryFrom<v1::Metachunk> for Metachunk {
         }
         Ok(Self {
             length,
+            compression: compression.map(Into::into),
             write: WriteId(write),
             volumes: volumes.into_iter().map(|v| (v != 0).then_some(VolumeId(v))).collect(),
             rewritten: rewritten
@@ -271,6 +277,7 @@ impl From<Metachunk> for v1::Metachunk {
         };
         Self {
             length: m.length,
+            compression: m.compression.map(Into::into),
             write: m.write.0,
             volumes: m.volumes.into_iter().map(|v| v.map_or(0, |v| v.0)).collect(),
             rewritten: m.rewritten.into_iter().map(rewritten).collect(),
@@ -292,7 +299,7 @@ impl TryFrom<v1::Extent> for Extent {
             blob: BlobId::try_from(&blob[..])?,
             origin: BlobId::try_from(&origin[..])?,
             policy: policy.parse()?,
-            method: chunk_method.parse()?,
+            method: chunk_method.trim_start_matches(COMPRESSED).parse()?,
             chunk_blocks,
             metachunks: metachunks.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
         })
@@ -301,11 +308,12 @@ impl TryFrom<v1::Extent> for Extent {
 
 impl From<Extent> for v1::Extent {
     fn from(e: Extent) -> Self {
+        let prefix = if e.is_compressed() { COMPRESSED } else { "" };
         Self {
             blob: e.blob.0.to_vec(),
             origin: e.origin.0.to_vec(),
             policy: e.policy.to_string(),
-            chunk_method: e.method.to_string(),
+            chunk_method: format!("{prefix}{}", e.method),
             chunk_blocks: e.chunk_blocks,
             metachunks: e.metachunks.into_iter().map(Into::into).collect(),
         }

@@ -113,7 +113,8 @@ mod tests {
         let origin = BlobId::NONE.reencoded(addresses.start, [written; 6]);
         let (length, write) = (addresses.end - addresses.start, WriteId::new(written.into(), 0));
         let (policy, method) = ("P".parse::<PolicyName>().unwrap(), Method::Copies { copies: 1 });
-        let metachunk = Metachunk { length, write, volumes: vec![], rewritten: vec![] };
+        let metachunk =
+            Metachunk { length, write, volumes: vec![], rewritten: vec![], compression: None };
         let metachunks = Vec::from_iter((length > 0).then_some(metachunk));
         let (account, container, object) =
             ("a".parse().unwrap(), "c".parse().unwrap(), "o".parse().unwrap());
@@ -126,7 +127,17 @@ mod tests {
                 chunk_blocks: 1,
                 metachunks,
             },
-            label: Label { origin, content, length, policy, method, account, container, object },
+            label: Label {
+                origin,
+                content,
+                length,
+                policy,
+                method,
+                account,
+                container,
+                object,
+                compression: None,
+            },
         }
     }
 

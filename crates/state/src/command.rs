@@ -450,6 +450,8 @@ pub enum Command {
         /// At most [`MAX_EVENT_BATCH`]. Those that are not queued are ignored.
         events: Vec<EventId>,
     },
+    /// Turns the compression of new data on or off. Returns `Done`.
+    SetCompression(bool),
 }
 
 impl From<Conversion> for Command {

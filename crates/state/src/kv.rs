@@ -229,6 +229,8 @@ kinds! {
     FormerRules = 0xAC,
     /// The data that a source's queued names have lost.
     Superseded = 0xAD,
+    /// Whether new data is compressed.
+    CompressionSwitch = 0xAE,
 }
 
 /// A type that is stored as the value of a key.

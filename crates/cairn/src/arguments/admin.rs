@@ -92,10 +92,13 @@ Example: cairn cluster upgrade")]
         #[arg(long, value_name = "NODE")]
         without: Vec<u64>,
     },
-    /// Set the minimum parity, or confirm the clock
+    /// Set the minimum parity or the compression, or confirm the clock
     #[command(after_help = "\
 --min-parity: nobody can store or convert objects so that they survive fewer lost disks. The
 default is 0, which allows every policy.
+
+--compression: data that compresses is stored compressed, unless this is off. The setting applies to
+new data; `cairn worker run reencode` applies it to stored data.
 
 --confirm-clock: a single metadata node cannot tell a downtime from a wrong clock. So a gap of over
 15 minutes counts towards retentions, lifecycle rules and expiry only after this confirmation. A server
@@ -125,6 +128,9 @@ pub struct ClusterSettings {
     /// The least number of lost disks that new objects must survive
     #[arg(long, value_name = "NUMBER", group = "setting")]
     pub min_parity: Option<u8>,
+    /// Whether new data is compressed
+    #[arg(long, value_name = "on|off", group = "setting", value_parser = clap::builder::BoolishValueParser::new(), hide_possible_values = true)]
+    pub compression: Option<bool>,
     /// Confirm that the store's clock is right, after a downtime or a jump of the clock
     #[arg(long, group = "setting")]
     pub confirm_clock: bool,

@@ -61,7 +61,10 @@ Examples:
   cairn worker set comparison --pause 6h")]
     Set(WorkerSettings),
     /// Start a pass now; comparison and scrub run it without rate limits
-    #[command(after_help = "Example: cairn worker run comparison --wait 1h")]
+    #[command(after_help = "\
+A pass of reencode compresses the data that is stored already, or decompresses it if compression is off.
+
+Example: cairn worker run comparison --wait 1h")]
     Run {
         /// Worker: backup, census (redundancy scan), comparison (garbage collection) or scrub
         worker: Worker,

@@ -246,26 +246,16 @@ impl v1::volumes_server::Volumes for ControlService {
         let _in_flight = volume.health().admit().map_err(status)?;
         let reader = volume.engine().map_err(status)?.get(&name).await.map_err(status)?;
         let label = valid_footer(&*reader).await.map(|footer| {
-            let StoredFooter {
-                origin,
-                content,
-                length,
-                policy,
-                method,
-                account,
-                container,
-                object,
-                ..
-            } = footer;
             v1::Label::from(Label {
-                origin,
-                content,
-                length,
-                policy,
-                method,
-                account,
-                container,
-                object,
+                origin: footer.origin,
+                content: footer.content,
+                length: footer.plain_length(),
+                compression: footer.frames.and_then(|frames| frames.for_row()),
+                policy: footer.policy,
+                method: footer.method,
+                account: footer.account,
+                container: footer.container,
+                object: footer.object,
             })
         });
         let written_for = label

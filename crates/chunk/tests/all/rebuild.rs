@@ -97,6 +97,7 @@ fn encode(method: Method, length: usize, blob: BlobId) -> Vec<(ChunkName, Vec<u8
             account: "acme".parse().unwrap(),
             container: "stones".parse().unwrap(),
             object: "cairn.txt".parse().unwrap(),
+            frames: None,
         };
         body.extend(footer.encode());
         (ChunkName { blob, metachunk: 2, position, write: WriteId(1 << 20) }, body)

@@ -77,6 +77,7 @@ pub fn chunk(name: &ChunkName, origin: BlobId, length: usize) -> Bytes {
         account: "acme".parse().unwrap(),
         container: "stones".parse().unwrap(),
         object: "cairn.txt".parse().unwrap(),
+        frames: None,
     };
     assert_eq!(geometry.body_bytes(length as u64), out.len() as u64);
     out.extend(footer.encode());

@@ -293,6 +293,7 @@ mod tests {
             write: WriteId(1),
             volumes: Vec::new(),
             rewritten: Vec::new(),
+            compression: None,
         };
         Extent {
             blob: BlobId([1; 16]),

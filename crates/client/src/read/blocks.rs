@@ -9,10 +9,13 @@ use crate::{
 };
 use bytes::Bytes;
 use http_body_util::BodyExt;
-use model::{BlobId, ChunkName, Method};
+use model::{BlobId, ChunkName, Metachunk, Method};
 use std::{ops::Range, pin::pin, sync::Arc, time::Duration};
 use stripe::read::{BlockBuffer, ChunkLoss, Fragment, PositionMask, StripeData, StripeReader};
-use stripe::{BlockSeed, Stripe, StripeRange};
+use stripe::{
+    BlockSeed, MAX_FOOTER_BYTES, StoredFooter, Stripe, StripeGeometry, StripeRange,
+    frame::FrameIndex,
+};
 use tokio::time::{Instant, timeout};
 
 /// Idle timeout of a chunk read.
@@ -122,6 +125,39 @@ impl BlockStream {
         self.remaining.start += data.len() as u64;
         self.blocks.push(data);
         Ok(())
+    }
+}
+
+/// Reads the index of a compressed metachunk from the footer of one of its chunks.
+pub(crate) async fn read_index(
+    servers: &ChunkClient,
+    ChunkSource { volume, name }: ChunkSource,
+    origin: BlobId,
+    geometry: StripeGeometry,
+    row: &Metachunk,
+) -> Result<FrameIndex, ChunkLoss> {
+    let start = geometry.body_bytes(row.stored_length());
+    let read = async {
+        let mut body =
+            servers.get(&volume, &name, &(start..start + MAX_FOOTER_BYTES as u64)).await?;
+        let mut tail = Vec::new();
+        while tail.len() < MAX_FOOTER_BYTES
+            && let Some(frame) = body.frame().await
+        {
+            let frame = frame.map_err(|error| ChunkLoss::Interrupted(error.to_string()))?;
+            tail.extend_from_slice(frame.data_ref().map_or(&[], |data| data));
+        }
+        Ok::<_, ChunkLoss>(tail)
+    };
+    let tail = wait_for_volume(servers, &volume, Box::pin(read)).await??;
+    let corrupt = |error: stripe::FooterError| ChunkLoss::Corrupt(error.to_string());
+    let (footer, _) = StoredFooter::parse(&tail).map_err(corrupt)?;
+    footer.check_name(&name, origin).map_err(corrupt)?;
+    match footer.frames {
+        Some(index) if index.length() == row.length && footer.length == row.stored_length() => {
+            Ok(index)
+        }
+        _ => Err(ChunkLoss::Corrupt("its footer has other lengths than the chunk map".to_owned())),
     }
 }
 

@@ -4,14 +4,16 @@ use crate::{
     Error,
     counters::Counters,
     read::{
-        blocks::{BlockStream, ChunkSource, needed_positions, stripe_slices},
+        blocks::{BlockStream, ChunkSource, needed_positions, read_index, stripe_slices},
         reader::{ChunkLocations, ReadContext, ReaderSink, replaced_error},
     },
     rpc::chunk_servers::{MEMORY_RETRY_DELAY, MEMORY_TIMEOUT, VolumeRef},
 };
 use bytes::Bytes;
+use futures::{StreamExt, stream::FuturesUnordered};
 use model::{BlobId, Extent, Metachunk, Method};
 use std::ops::Range;
+use stripe::frame::{FrameDecoder, FrameError, FrameIndex};
 use stripe::read::{
     ChunkLoss, ChunkSources, ChunkStream, Fragment, PositionMask, StripeData, StripeReader, has,
 };
@@ -26,6 +28,7 @@ pub(crate) struct MetachunkReader<'a> {
     number: u32,
     method: Method,
     origin: BlobId,
+    /// The stored length.
     length: u64,
     losses: Vec<(usize, ChunkLoss)>,
     /// Positions whose volume is down, has failed recently, or has a poor link.
@@ -44,7 +47,7 @@ impl<'a> MetachunkReader<'a> {
         number: u32,
     ) -> Result<Self, Error> {
         let (extent, metachunk) = find_metachunk(locations, extent_index, number)?;
-        let (method, origin, length) = (extent.method, extent.origin, metachunk.length);
+        let (method, origin, length) = (extent.method, extent.origin, metachunk.stored_length());
         let width = method.width();
         if metachunk.volumes.len() != width {
             return Err(Error::corrupt(format!(
@@ -74,6 +77,10 @@ impl<'a> MetachunkReader<'a> {
         sink: &mut ReaderSink,
     ) -> Result<(), Error> {
         self.degraded = self.find_degraded();
+        let (range, mut decoder) = match self.frame_index().await? {
+            Some(index) => (index.stored_range(&range), Some(FrameDecoder::new(index, range))),
+            None => (range, None),
+        };
         let volumes = self.metachunk()?.1.volumes.iter().enumerate();
         let absent = volumes.filter(|(_, v)| v.is_none()).fold(0, |mask, (p, _)| mask | 1 << p);
         let mut reader = StripeReader::new(self.method, self.preferred_order(), absent)?;
@@ -91,9 +98,72 @@ impl<'a> MetachunkReader<'a> {
                 sleep(MEMORY_RETRY_DELAY).await;
                 slices = self.read_stripe(&mut reader, stripe_range).await;
             }
-            sink.push(slices?).await?;
+            let Some(decoder) = &mut decoder else {
+                sink.push(slices?).await?;
+                continue;
+            };
+            decoder.push(slices?);
+            let new_buffer = |bytes| self.context.memory.unreserved_buffer(bytes);
+            while let Some(plain) =
+                decoder.next(new_buffer).map_err(|error| self.frame_error(error))?
+            {
+                sink.push(vec![plain]).await?;
+            }
         }
         Ok(())
+    }
+
+    fn frame_error(&self, error: FrameError) -> Error {
+        Error::corrupt(format!("metachunk {} cannot be read: {error}", self.number))
+    }
+
+    /// The index of a compressed metachunk, from its row or else from a footer.
+    async fn frame_index(&mut self) -> Result<Option<FrameIndex>, Error> {
+        let row = self.metachunk()?.1;
+        let in_row = FrameIndex::of_row(self.origin, self.number, row);
+        if row.compression.is_none() || matches!(in_row, Ok(Some(_))) {
+            return in_row.map_err(|error| self.frame_error(error));
+        }
+        Box::pin(self.index_from_footers()).await.map(Some)
+    }
+
+    /// Asks one chunk after another, without waiting for a slow one.
+    async fn index_from_footers(&mut self) -> Result<FrameIndex, Error> {
+        let (servers, origin, began) = (&*self.context.servers, self.origin, Instant::now());
+        let geometry = StripeGeometry::new(self.method);
+        loop {
+            let row = self.metachunk()?.1.clone();
+            let delay = servers.health.hedge_delay(row.volumes.iter().flatten().copied());
+            let mut positions = self.preferred_order();
+            positions.sort_by_key(|position| has(self.degraded, *position));
+            let sources =
+                Vec::from_iter(positions.into_iter().filter_map(|p| Some((p, self.source(p)?))));
+            let (mut sources, mut reads) = (sources.into_iter(), FuturesUnordered::new());
+            loop {
+                if let Some((position, source)) = sources.next() {
+                    let row = &row;
+                    reads.push(async move {
+                        (position, read_index(servers, source, origin, geometry, row).await)
+                    });
+                }
+                tokio::select! {
+                    biased;
+                    read = reads.next() => match read {
+                        Some((_, Ok(index))) => return Ok(index),
+                        Some((position, Err(loss))) => self.record_loss(position, loss),
+                        None => break,
+                    },
+                    () = sleep(delay), if sources.len() > 0 => {}
+                }
+            }
+            if self.lacks_memory() && began.elapsed() < MEMORY_TIMEOUT {
+                sleep(MEMORY_RETRY_DELAY).await;
+            } else if self.relocate().await? == 0 {
+                let first = geometry.stripe(self.length, 0).ok_or_else(replaced_error)?;
+                return Err(self.unreadable_error(&first));
+            }
+            self.losses.clear();
+        }
     }
 
     /// Whether a server has refused a chunk because its transfer memory is used up.
@@ -257,7 +327,7 @@ impl ChunkSources<BlockStream> for MetachunkReader<'_> {
         let (extent, metachunk) = self.metachunk()?;
         if extent.origin != self.origin
             || extent.method != self.method
-            || metachunk.length != self.length
+            || metachunk.stored_length() != self.length
         {
             return Err(replaced_error());
         }

@@ -39,7 +39,7 @@ impl SmallLocation {
         let (pack, key) = (self.pack.as_ref()?, (metachunk, u32::from(position)));
         let chunk =
             self.verified_chunks.iter().find(|chunk| (chunk.metachunk, chunk.position) == key)?;
-        let length = pack.metachunks.get(metachunk as usize)?.length;
+        let length = pack.metachunks.get(metachunk as usize)?.stored_length();
         let bytes = StripeGeometry::new(pack.method).body_bytes(length);
         Some(verified_state(chunk.state.clone()?, ChunkState::Present { bytes, footer: None }))
     }

@@ -129,6 +129,12 @@ impl BodyQueue {
         self.state.lock().bytes_sent.load(Relaxed)
     }
 
+    /// Whether no server can reject the position any more before its data flows.
+    pub(crate) fn is_accepted_or_dropped(&self) -> bool {
+        let state = self.state.lock();
+        state.is_server_ready || state.is_dropped
+    }
+
     /// Whether the end of the data was marked.
     pub(crate) fn is_ended(&self) -> bool {
         self.state.lock().ended

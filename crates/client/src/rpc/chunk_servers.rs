@@ -133,13 +133,13 @@ pub struct ChunkFooter {
 impl From<StoredFooter> for ChunkFooter {
     fn from(footer: StoredFooter) -> Self {
         Self {
+            metachunk_length: footer.plain_length(),
             origin: footer.origin,
             account: footer.account,
             container: footer.container,
             object: footer.object,
             policy: footer.policy,
             method: footer.method,
-            metachunk_length: footer.length,
             metachunk_hash: footer.stripes_hash,
         }
     }

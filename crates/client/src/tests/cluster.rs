@@ -296,6 +296,8 @@ impl ChunkFixture {
             length: source.size,
             quota: None,
             stall_timeout: self.stall_timeout,
+            compresses: false,
+            verifies_frames: false,
         };
         let candidates = self.volumes();
         let context = WriteContext {
@@ -314,6 +316,7 @@ impl ChunkFixture {
             disturbed: Default::default(),
             failed: Default::default(),
             error: Default::default(),
+            frame_window: crate::memory::TransferWindow::new(3),
         };
         let orphans = context.orphans.clone();
         let volumes = self.volumes();

@@ -11,8 +11,8 @@ use crate::{
         restart::{Backoff, RewindableSource},
         source::Source,
         writer::{
-            BATCHES_IN_FLIGHT, DataWriter, MetachunkPlacer, SOURCE_STALL_TIMEOUT, WriteSpec,
-            WrittenData, window_bytes,
+            BATCHES_IN_FLIGHT, DataWriter, FRAME_BATCHES_IN_FLIGHT, MetachunkPlacer,
+            SOURCE_STALL_TIMEOUT, WriteSpec, WrittenData, window_bytes,
         },
     },
 };
@@ -111,6 +111,9 @@ impl BlobWrite<'_> {
             length,
             quota: prepared.quota.clone(),
             stall_timeout: SOURCE_STALL_TIMEOUT,
+            compresses: prepared.compresses,
+            // The packer reads its packs back.
+            verifies_frames: self.shrinks || (relocation.is_none() && !prepared.blob.is_pack()),
         };
         let context = WriteContext {
             servers: self.client.chunk_servers.for_account(&self.handle.account),
@@ -119,6 +122,7 @@ impl BlobWrite<'_> {
             blob: prepared.blob,
             quorum,
             window: TransferWindow::new(BATCHES_IN_FLIGHT),
+            frame_window: TransferWindow::new(FRAME_BATCHES_IN_FLIGHT),
             relocation,
             disturbed: Default::default(),
             failed: CancellationToken::new(),

@@ -69,6 +69,7 @@ impl<'a> ExtentCopy<'a> {
             write: target.write,
             volumes: vec![None; metachunk.volumes.len()],
             rewritten: Vec::new(),
+            compression: metachunk.compression.clone(),
         };
         let extents = sources.iter().zip(&target.blobs).map(|(extent, blob)| Extent {
             blob: *blob,

@@ -7,7 +7,7 @@ use model::{BLOCK_BYTES, BlobId, MAX_WIDTH, Method};
 use std::{io, ops::Range};
 use stripe::{
     BLOCK_TAIL_BYTES, BlockSeed, FULL_BLOCK_BYTES, Stripe, StripeGeometry, StripeHasher,
-    StripesHash, fragment_crc,
+    StripesHash, fragment_crc, frame::looks_compressible,
 };
 use tokio::io::{AsyncRead, AsyncReadExt};
 
@@ -47,7 +47,10 @@ pub(crate) struct Batch {
     /// Where the first block begins in each area.
     start: usize,
     bytes: usize,
+    /// The first stripes, which are stored as they are.
     encoded: Vec<EncodedStripe>,
+    /// The number of further stripes, which are left to be compressed.
+    deferred: usize,
 }
 
 /// The plain checksums of a stripe, which do not depend on its place in a metachunk.
@@ -61,8 +64,12 @@ struct EncodedStripe {
 pub(crate) struct SealedBatch {
     /// The blocks of each position.
     pub(crate) blocks: Vec<Bytes>,
-    /// The object's data within those blocks, in order.
+    /// The bytes of data in those blocks.
+    pub(crate) encoded_bytes: u64,
+    /// That data, in order.
     pub(crate) data: Vec<Bytes>,
+    /// The data of the deferred stripes, in pieces of 64 KiB.
+    pub(crate) deferred: Vec<Bytes>,
 }
 
 impl Batch {
@@ -70,7 +77,7 @@ impl Batch {
     /// offset in their pages as in the chunk's file, so a volume can write them without a copy.
     pub(crate) fn new(buffer: BudgetedBuffer, layout: BatchLayout, first_block: u32) -> Self {
         let start = first_block as usize * FULL_BLOCK_BYTES % PAGE_BYTES;
-        Self { buffer, layout, start, bytes: 0, encoded: Vec::new() }
+        Self { buffer, layout, start, bytes: 0, encoded: Vec::new(), deferred: 0 }
     }
 
     /// Bytes of data read so far.
@@ -90,6 +97,16 @@ impl Batch {
     fn fragment(&self, stripe: usize, position: usize, bytes: usize) -> Range<usize> {
         let start = position * self.layout.area_bytes + self.start + stripe * FULL_BLOCK_BYTES;
         start..start + bytes
+    }
+
+    /// Where the data of these stripes is, as it was read: in pieces of 64 KiB.
+    fn pieces(&self, stripes: Range<usize>) -> Vec<Range<usize>> {
+        let data = self.layout.geometry.data();
+        let numbers = stripes.start * data..(stripes.end * data).min(self.bytes.div_ceil(BLOCK));
+        let piece = |number| {
+            self.fragment(number / data, number % data, BLOCK.min(self.bytes - number * BLOCK))
+        };
+        numbers.map(piece).collect()
     }
 
     /// The rest of the fragment that is being filled. The batch must not be full.
@@ -153,6 +170,8 @@ impl Batch {
 
     /// Gives the encoded stripes their place in a metachunk, and adds the checksums that depend on it.
     pub(crate) fn seal(mut self, checksums: &mut MetachunkChecksums) -> SealedBatch {
+        let deferred = self.pieces(self.encoded.len()..self.encoded.len() + self.deferred);
+        let encoded_bytes = self.encoded.iter().map(|it| it.stripe.data_bytes() as u64).sum();
         let (mut data, mut area_bytes) = (Vec::new(), 0);
         for (index, encoded) in std::mem::take(&mut self.encoded).into_iter().enumerate() {
             let EncodedStripe { stripe, crc, fragment_crcs } = encoded;
@@ -175,7 +194,12 @@ impl Batch {
             Vec::from_iter(positions.map(|position| self.fragment(0, position, area_bytes)));
         let buffer = Bytes::from_owner(self.buffer);
         let slices = |ranges: Vec<_>| ranges.into_iter().map(|range| buffer.slice(range)).collect();
-        SealedBatch { blocks: slices(areas), data: slices(data) }
+        SealedBatch {
+            blocks: slices(areas),
+            encoded_bytes,
+            data: slices(data),
+            deferred: slices(deferred),
+        }
     }
 }
 
@@ -194,6 +218,14 @@ impl MetachunkChecksums {
             (0..method.width() as u8).map(|p| BlockSeed::new(origin, metachunk, p)).collect();
         Self { seeds, blocks: 0, stripes: Box::new(StripesHash::new()) }
     }
+}
+
+/// Which stripes the encoder leaves to be compressed.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Defer {
+    None,
+    Compressible,
+    All,
 }
 
 /// Encodes the stripes of an object, and hashes the data as it passes.
@@ -222,16 +254,44 @@ impl StripeEncoder {
         model::Hash(*self.hash.finalize().as_bytes())
     }
 
-    /// Encodes the stripe that the last read has completed, if there is one, while it is in the CPU cache. At the end
-    /// of the source, a partial stripe counts as complete.
-    pub(crate) fn encode(&mut self, batch: &mut Batch, is_at_end: bool) -> Result<(), Error> {
+    /// Hashes the stripe that the last read has completed, if there is one, while it is in the CPU cache, and encodes
+    /// or defers it. At the end of the source, a partial stripe counts as complete.
+    pub(crate) fn encode(
+        &mut self,
+        batch: &mut Batch,
+        is_at_end: bool,
+        defer: Defer,
+    ) -> Result<(), Error> {
+        let index = batch.encoded.len() + batch.deferred;
+        let bytes = batch.bytes.saturating_sub(index * batch.layout.stripe_bytes());
+        if bytes == 0 || (bytes < batch.layout.stripe_bytes() && !is_at_end) {
+            return Ok(());
+        }
+        let pieces = batch.pieces(index..index + 1).into_iter();
+        let pieces = Vec::from_iter(pieces.map(|piece| &batch.buffer.as_ref()[piece]));
+        if self.is_hashing {
+            for piece in &pieces {
+                self.hash.update(piece);
+            }
+        }
+        let is_deferred = match defer {
+            Defer::None => false,
+            Defer::Compressible => batch.deferred > 0 || looks_compressible(&pieces),
+            Defer::All => true,
+        };
+        if is_deferred {
+            batch.deferred += 1;
+            return Ok(());
+        }
+        self.encode_stored(batch)
+    }
+
+    /// Computes the parity and the checksums of the batch's next stripe, which is complete or the last.
+    pub(crate) fn encode_stored(&self, batch: &mut Batch) -> Result<(), Error> {
         let BatchLayout { geometry, area_bytes, .. } = batch.layout;
         let index = batch.encoded.len();
         let Some(stripe) = geometry.stripe(batch.bytes as u64, index as u32) else { return Ok(()) };
         if stripe.data_bytes() < batch.layout.stripe_bytes() {
-            if !is_at_end {
-                return Ok(());
-            }
             batch.pad(&stripe);
         }
         let in_area = batch.fragment(index, 0, stripe.fragment_bytes());
@@ -244,9 +304,6 @@ impl StripeEncoder {
         let mut fragment_crcs = [0; MAX_WIDTH];
         for (position, fragment) in data.iter().enumerate() {
             let unpadded = &fragment[..stripe.fragment(position).len()];
-            if self.is_hashing {
-                self.hash.update(unpadded);
-            }
             fragment_crcs[position] = stripe_hasher.push(unpadded);
         }
         match &self.codec {

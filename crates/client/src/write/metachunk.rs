@@ -59,6 +59,8 @@ pub(crate) struct WriteContext {
     pub(crate) quorum: usize,
     /// Limits the batches in memory.
     pub(crate) window: TransferWindow,
+    /// The same for the batches of compressed frames.
+    pub(crate) frame_window: TransferWindow,
     /// `None` if each metachunk must stay on the volumes where it began.
     pub(crate) relocation: Option<Relocation>,
     /// Notified when a metachunk loses a volume or is about to, if the upload can move.
@@ -116,6 +118,8 @@ pub(crate) struct MetachunkWriter {
     context: Arc<WriteContext>,
     queues: Vec<BodyQueue>,
     pub(crate) is_local: bool,
+    /// Cancelled once the server of every position has asked for the data, or the position is dropped.
+    pub(crate) accepted: CancellationToken,
     /// The number of bytes queued for each position so far.
     bytes_queued: Arc<AtomicU64>,
     task: AbortOnDropHandle<Option<MetachunkOutcome>>,
@@ -138,9 +142,11 @@ impl MetachunkWriter {
             queues.clone(),
             bytes_queued.clone(),
         );
-        let task = AbortOnDropHandle::new(tokio::spawn(driver.run(placement.clone())));
+        let accepted = CancellationToken::new();
+        let task =
+            AbortOnDropHandle::new(tokio::spawn(driver.run(placement.clone(), accepted.clone())));
         let is_local = placement.is_local(&context.servers);
-        Self { context, queues, is_local, bytes_queued, task }
+        Self { context, queues, is_local, accepted, bytes_queued, task }
     }
 
     /// Queues a batch's blocks for their positions.

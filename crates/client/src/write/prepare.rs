@@ -31,6 +31,8 @@ pub(crate) struct PreparedBlob {
     pub(crate) upload_token: Vec<u8>,
     pub(crate) policy: Policy,
     pub(crate) placements: Vec<MetachunkPlacement>,
+    /// Whether the data may be compressed.
+    pub(crate) compresses: bool,
     /// Set for an upload of unknown size under a quota.
     pub(crate) quota: Option<Box<QuotaWatch>>,
 }
@@ -268,6 +270,7 @@ impl PreparedBlob {
             upload_token: response.upload,
             placements: placed.collect::<Result<_, Error>>()?,
             policy,
+            compresses: response.compress,
             quota: None,
         })
     }

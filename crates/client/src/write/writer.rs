@@ -1,13 +1,14 @@
 //! Writes an object's data: cuts the source into batches of stripes, and groups them into metachunks.
 
+mod frames;
 mod rewrite;
 
 use crate::{
     Error,
     error::VolumeFailure,
-    memory::TransferMemory,
+    memory::{TransferMemory, TransferWindow},
     write::{
-        encoder::{Batch, BatchLayout, MetachunkChecksums, StripeEncoder},
+        encoder::{Batch, BatchLayout, Defer, MetachunkChecksums, StripeEncoder},
         metachunk::{MetachunkPlacement, MetachunkWriter, WriteContext},
         prepare::QuotaWatch,
         source::{Source, read_error},
@@ -17,8 +18,8 @@ use crate::{
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use model::{
-    AccountName, BlobId, ContainerName, FooterMark, Hash, Label, Metachunk, Method, ObjectName,
-    Policy, VolumeId,
+    AccountName, BLOCK_BYTES, BlobId, ContainerName, FooterMark, Hash, Label, Metachunk, Method,
+    ObjectName, Policy, VolumeId,
 };
 use multimd5::{Hashers, Md5Stream};
 use std::{
@@ -26,7 +27,10 @@ use std::{
     sync::Arc,
     time::Duration,
 };
-use stripe::{StoredFooter, StripeGeometry};
+use stripe::{
+    StoredFooter, StripeGeometry,
+    frame::{FrameIndex, MAX_FRAMES},
+};
 use tokio::{
     io::AsyncRead,
     time::{Instant, sleep_until},
@@ -35,6 +39,9 @@ use tokio_util::task::AbortOnDropHandle;
 
 /// The number of batches that an upload keeps in memory.
 pub(crate) const BATCHES_IN_FLIGHT: u32 = 4;
+
+/// The same for the stripes that are cut from compressed frames.
+pub(crate) const FRAME_BATCHES_IN_FLIGHT: u32 = 3;
 
 /// The most stripes in a batch for the disks of this process, which write each position's blocks with one call. With
 /// 4+2, an upload then holds at most 12 MiB.
@@ -92,6 +99,10 @@ pub(crate) struct WriteSpec {
     pub(crate) quota: Option<Box<QuotaWatch>>,
     /// How long the source may take to fill a stripe while a metachunk is open.
     pub(crate) stall_timeout: Duration,
+    /// Whether the data may be compressed.
+    pub(crate) compresses: bool,
+    /// Whether each compressed frame is decoded and compared, because the data replaces its only other copy.
+    pub(crate) verifies_frames: bool,
 }
 
 /// Data whose chunks are durable, but not committed yet.
@@ -110,15 +121,32 @@ struct OpenMetachunk {
     placement: MetachunkPlacement,
     writer: MetachunkWriter,
     checksums: MetachunkChecksums,
-    bytes: u64,
+    /// All data that it has received.
+    frames: FrameIndex,
+    /// The stored bytes that have been sent, and when the last were.
+    sent_bytes: u64,
+    last_sent: Instant,
+    /// The frames, or their rest, that do not fill a stripe yet.
+    unsent: VecDeque<Bytes>,
     /// The content id of its footers. It is final once the metachunk is closed.
     content: BlobId,
 }
 
 impl OpenMetachunk {
+    fn push(&mut self, blocks: Vec<Bytes>, bytes: u64) {
+        self.writer.push(blocks);
+        self.sent_bytes += bytes;
+        self.last_sent = Instant::now();
+    }
+
+    fn unsent_bytes(&self) -> u64 {
+        self.unsent.iter().map(|piece| piece.len() as u64).sum()
+    }
+
     fn stored_on(&self, volumes: Vec<Option<VolumeId>>) -> Metachunk {
         Metachunk {
-            length: self.bytes,
+            length: self.frames.length(),
+            compression: self.frames.for_row(),
             write: self.placement.write_id,
             volumes,
             rewritten: Vec::new(),
@@ -151,6 +179,8 @@ pub(crate) struct DataWriter {
     moves: u32,
     /// The bytes of the closed metachunks.
     closed_bytes: u64,
+    /// Whether any stripe has been deferred. The source is then read faster than the servers take its data.
+    has_deferred: bool,
     /// Whether all of the source has been sent.
     is_at_end: bool,
     /// The log time of the first placement in microseconds, rounded up, and when the writer began to use it.
@@ -192,6 +222,7 @@ impl DataWriter {
             failed_at: BTreeMap::new(),
             moves: 0,
             closed_bytes: 0,
+            has_deferred: false,
             is_at_end: false,
             began: None,
             written: done,
@@ -242,7 +273,10 @@ impl DataWriter {
     ) -> Result<(), Error> {
         let (mut active, mut partial_stripe) = (None, Vec::new());
         loop {
-            let mut batch = self.new_batch(active.as_ref()).await;
+            self.wait_until_accepted(active.as_ref()).await;
+            let first_block = active.as_ref().map_or(0, |active| active.checksums.blocks);
+            let stripes = self.useful_stripes(active.as_ref());
+            let mut batch = self.new_batch(&self.context.window, stripes, first_block).await;
             // A failure frees the window. Reading on would keep the upload from starting again.
             if self.context.failed.is_cancelled() {
                 return Err(self.context.take_error());
@@ -276,14 +310,27 @@ impl DataWriter {
         StripeGeometry::new(self.spec.policy.method).stripe_bytes()
     }
 
-    /// Waits for the memory of one stripe, and returns the largest batch that is useful and that the process can spare.
-    async fn new_batch(&self, active: Option<&OpenMetachunk>) -> Batch {
+    /// An upload can start again only while it has read no more than [`window_bytes`].
+    async fn wait_until_accepted(&self, active: Option<&OpenMetachunk>) {
+        if let Some(active) = active
+            && self.has_deferred
+            && active.number == 0
+            && self.written.size >= window_bytes(self.spec.policy.method)
+        {
+            active.writer.accepted.cancelled().await;
+        }
+    }
+
+    /// Waits for the memory of one stripe, and returns the largest batch of up to `stripes` that the process can spare.
+    async fn new_batch(
+        &self,
+        window: &TransferWindow,
+        mut stripes: u32,
+        first_block: u32,
+    ) -> Batch {
         let method = self.spec.policy.method;
         let least = BatchLayout::new(method, 1);
-        let mut permit = self.memory.reserve(&self.context.window, least.buffer_bytes()).await;
-        let first_block = active.map_or(0, |active| active.checksums.blocks);
-        let mut stripes =
-            self.useful_stripes(active).min(self.spec.policy.chunk_blocks - first_block);
+        let mut permit = self.memory.reserve(window, least.buffer_bytes()).await;
         while stripes > 1 {
             let layout = BatchLayout::new(method, stripes);
             match self.memory.larger_buffer(permit, layout.buffer_bytes()) {
@@ -306,9 +353,33 @@ impl DataWriter {
             false if is_accepted => MAX_STRIPES,
             false => 1,
         };
-        let sent = self.closed_bytes + active.map_or(0, |active| active.bytes);
+        let open_bytes = active.map_or(0, |active| active.frames.length());
+        let sent = self.closed_bytes + open_bytes;
         let unsent = self.spec.length.map_or(u64::MAX, |length| length.saturating_sub(sent));
-        unsent.div_ceil(self.stripe_bytes()).min(limit.min(self.source_stripes).into()) as u32
+        let room = unsent.min(self.spec.policy.metachunk_bytes() - open_bytes);
+        room.div_ceil(self.stripe_bytes()).min(limit.min(self.source_stripes).into()) as u32
+    }
+
+    /// The size of a frame in blocks. Those of packs are short, because a read wants one small object.
+    fn frame_blocks(&self) -> u8 {
+        let is_short =
+            self.spec.length.is_some_and(|bytes| bytes <= MAX_FRAMES as u64 * BLOCK_BYTES);
+        if self.context.blob.is_pack() && is_short {
+            1
+        } else {
+            self.spec.policy.method.data() as u8
+        }
+    }
+
+    /// A stripe can be encoded where it was read only if it is also a stripe of the stored data.
+    fn stripes_to_defer(&self, active: Option<&OpenMetachunk>) -> Defer {
+        if !self.spec.compresses {
+            Defer::None
+        } else if self.context.blob.is_pack() || active.is_some_and(|it| !it.unsent.is_empty()) {
+            Defer::All
+        } else {
+            Defer::Compressible
+        }
     }
 
     async fn finish_all(&mut self) -> Result<(), Error> {
@@ -371,7 +442,8 @@ impl DataWriter {
             };
             self.written.size += read as u64;
             self.check_length(false)?;
-            self.encoder.encode(batch, read == 0)?;
+            let defer = self.stripes_to_defer(active.as_ref());
+            self.encoder.encode(batch, read == 0, defer)?;
             if read == 0 {
                 return Ok(false);
             }
@@ -426,8 +498,17 @@ impl DataWriter {
     fn open_at(&self, number: u32, placement: MetachunkPlacement) -> OpenMetachunk {
         let writer = MetachunkWriter::open(self.context.clone(), number, &placement);
         let checksums = MetachunkChecksums::new(self.context.blob, number, self.spec.policy.method);
-        let content = self.spec.content;
-        OpenMetachunk { number, placement, writer, checksums, bytes: 0, content }
+        OpenMetachunk {
+            number,
+            placement,
+            writer,
+            checksums,
+            frames: FrameIndex::new(self.context.blob, number, self.frame_blocks()),
+            sent_bytes: 0,
+            last_sent: Instant::now(),
+            unsent: VecDeque::new(),
+            content: self.spec.content,
+        }
     }
 
     /// Requests more placements. The number doubles each time, because a long upload is likely to continue.
@@ -454,20 +535,29 @@ impl DataWriter {
             // The previous metachunk was closed during this batch.
             None => self.open_metachunk().await?,
         };
-        current.bytes += batch.bytes() as u64;
         let sealed = batch.seal(&mut current.checksums);
-        current.writer.push(sealed.blocks);
-        // The batch holds its window slot until it is both hashed and sent.
-        if let Some(md5) = &mut self.md5 {
-            md5.push(sealed.data);
+        if sealed.encoded_bytes > 0 {
+            current.frames.push_raw(sealed.encoded_bytes);
+            current.push(sealed.blocks, sealed.encoded_bytes);
         }
-        let blocks = self.spec.policy.chunk_blocks;
-        if current.checksums.blocks == blocks {
+        // The batch holds its window slot until it is both hashed and sent.
+        let mut data = sealed.data;
+        if let Some(md5) = &mut self.md5 {
+            data.extend(sealed.deferred.iter().cloned());
+            md5.push(data);
+        }
+        if !sealed.deferred.is_empty() {
+            self.has_deferred = true;
+            Box::pin(self.send_frames(&mut current, sealed.deferred)).await?;
+        }
+        let stripes = current.frames.length().div_ceil(self.stripe_bytes());
+        let full = u64::from(self.spec.policy.chunk_blocks);
+        if stripes == full {
             return self.close_metachunk(Some(current)).await;
         }
         let more_expected = self.spec.length.is_none_or(|length| length > self.written.size);
         let none_placed = self.placements.is_empty() && self.placement_task.is_none();
-        if current.checksums.blocks >= blocks.div_ceil(2) && more_expected && none_placed {
+        if stripes >= full.div_ceil(2) && more_expected && none_placed {
             self.placement_task = Some(self.place_more());
         }
         *active = Some(current);
@@ -478,13 +568,16 @@ impl DataWriter {
     /// metachunk without data is discarded.
     async fn close_metachunk(&mut self, active: Option<OpenMetachunk>) -> Result<(), Error> {
         let Some(mut active) = active else { return Ok(()) };
-        if active.bytes == 0 {
+        if active.frames.length() == 0 {
             // The next metachunk reuses this number, but with a new placement: a server may not have noticed yet that
             // its chunk was abandoned.
             self.next_number = active.number;
             return Ok(());
         }
-        self.closed_bytes += active.bytes;
+        if let bytes @ 1.. = active.unsent_bytes() {
+            Box::pin(self.send_unsent(&mut active, bytes)).await?;
+        }
+        self.closed_bytes += active.frames.length();
         active.content = self.content_of_closed();
         self.send_footers(&active);
         self.finishing.push_back(active);
@@ -528,7 +621,8 @@ impl DataWriter {
             content: active.content,
             metachunk: active.number,
             position,
-            length: active.bytes,
+            length: active.sent_bytes,
+            frames: active.frames.is_compressed().then(|| active.frames.clone()),
             stripes_hash: active.checksums.stripes.finish(),
             policy: self.spec.policy.name.clone(),
             method: self.spec.policy.method,

@@ -521,9 +521,16 @@ pub async fn revisions(container: &InContainer) -> Vec<ObjectEntry> {
     futures::TryStreamExt::try_collect(list.entries()).await.unwrap()
 }
 
-/// Pseudorandom bytes, so that a misplaced block is noticed.
+/// Pseudorandom bytes, so that a misplaced block is noticed. Runs of text and of zeros make some stripes compress.
 pub fn test_data(length: usize) -> bytes::Bytes {
     let mut bytes = vec![0; length];
     blake3::Hasher::new().update(b"content").finalize_xof().fill(&mut bytes);
+    for (number, run) in bytes.chunks_mut(100_000).enumerate() {
+        match number % 10 {
+            1 => run.iter_mut().for_each(|byte| *byte = b'a' + *byte % 8),
+            2 => run.chunks_mut(64).for_each(|part| part[1..].fill(0)),
+            _ => {}
+        }
+    }
     bytes.into()
 }

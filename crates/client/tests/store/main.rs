@@ -8,6 +8,7 @@ mod appends;
 mod buckets;
 mod chunk_maps;
 mod cluster;
+mod compression;
 mod containers;
 mod deadlines;
 mod deletes;

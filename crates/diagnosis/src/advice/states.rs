@@ -67,13 +67,18 @@ impl WorkerHealth {
 /// Formats the nonzero counts of a pass, after a colon. Empty if all are zero.
 pub fn pass_counts(worker: Worker, counts: PassCounts) -> String {
     let PassCounts { missing, trashed, purged, kept, moved, stuck, .. } = counts;
+    let (done, failed) = match worker {
+        Worker::Reencode => ("rewritten", "could not be rewritten"),
+        _ if moved == 1 => ("chunk moved", "could not move"),
+        _ => ("chunks moved", "could not move"),
+    };
     let counts = [
         (missing, if worker == Worker::Scrub { "damaged" } else { "missing" }),
         (trashed, "moved to the trash"),
         (purged, "purged"),
         (kept, "kept as last copies"),
-        (moved, if moved == 1 { "chunk moved" } else { "chunks moved" }),
-        (stuck, "could not move"),
+        (moved, done),
+        (stuck, failed),
     ];
     let parts: Vec<_> = counts
         .iter()

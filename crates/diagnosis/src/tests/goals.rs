@@ -35,6 +35,7 @@ pub(super) fn cluster(hosts: u32, disks: u32) -> Survey {
         objects: 10,
         bytes: 100 * GIB,
         stored_bytes: 300 * GIB,
+        saved_bytes: 0,
     };
     let census = Census { epoch: map.epoch, stored: vec![data], ..Default::default() };
     let report = |partition: &model::Partition| PartitionReport {

@@ -37,6 +37,7 @@ pub(super) fn survey(census_map: &ClusterMap, current_map: &ClusterMap) -> Surve
         write: WriteId(1),
         volumes: ids.map(|id| Some(VolumeId(id))).into(),
         rewritten: Vec::new(),
+        compression: None,
     };
     let extent = Extent {
         blob: BlobId::NONE,

@@ -11,6 +11,7 @@
 mod activity;
 pub(crate) mod backlog;
 pub(crate) mod chunk_rpc;
+mod compression;
 pub(crate) mod copies;
 mod default_policy;
 pub(crate) mod downloads;

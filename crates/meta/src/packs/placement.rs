@@ -67,8 +67,13 @@ impl BlobPlacer {
     pub(super) fn sample(&self) -> Result<Extent, Error> {
         let placement = self.place_one(&*self.map()?, &[])?;
         let volumes = placement.volumes.into_iter().map(Some).collect();
-        let metachunks =
-            vec![Metachunk { length: 0, write: self.write, volumes, rewritten: Vec::new() }];
+        let metachunks = vec![Metachunk {
+            length: 0,
+            write: self.write,
+            volumes,
+            rewritten: Vec::new(),
+            compression: None,
+        }];
         let Policy { name: policy, method, chunk_blocks, .. } = self.policy.clone();
         Ok(Extent {
             blob: BlobId::NONE,
@@ -127,17 +132,20 @@ impl BlobPlacer {
         count: u32,
         avoid: &[VolumeId],
     ) -> Result<v1::PrepareResponse, Error> {
-        let map = self.map()?;
+        let (node, map) = (&self.services.node, self.map()?);
         let placements = (0..count).map(|_| self.place_one(&map, avoid));
         let placements = placements.collect::<Result<Vec<_>, _>>()?;
         let width = self.policy.method.width();
         Ok(v1::PrepareResponse {
             blob: self.blob(slot).0.to_vec(),
             write: self.write.0,
+            // Objects are unpacked for callers of any release.
+            compress: self.purpose != BlobPurpose::Unpack
+                && node.compresses(&*node.registry.goals()?),
             policy: Some(self.policy.clone().into()),
             volumes: volume_refs(
                 &map,
-                &self.services.node.registry.sleep,
+                &node.registry.sleep,
                 placements.iter().flat_map(all_volumes),
             )?,
             placements: placements

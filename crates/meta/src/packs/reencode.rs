@@ -27,7 +27,7 @@ use std::{
 };
 
 /// Records and metachunks in one page of a goal's walk.
-const PAGE_RECORDS: usize = 2048;
+pub(super) const PAGE_RECORDS: usize = 2048;
 
 /// Data may grow only while the free space of its volume class is at least the capacity divided by this.
 const MIN_FREE_DIVISOR: u128 = 10;
@@ -62,7 +62,12 @@ impl ReencodeTarget {
         let uses_more_space = old_chunks_stay
             || !self.has_class(old)
             || has_more_overhead(self.policy.method, old.method);
-        if uses_more_space && self.is_nearly_full() {
+        if uses_more_space { self.check_growth() } else { Ok(()) }
+    }
+
+    /// Fails if the volume class is nearly full.
+    pub fn check_growth(&self) -> Result<(), Error> {
+        if self.is_nearly_full() {
             let why = format!(
                 "the volumes of policy {} are over 90 % full: add volumes, delete data, or wait until \
                  replaced data is deleted",
@@ -83,7 +88,8 @@ impl ReencodeTarget {
         free * MIN_FREE_DIVISOR < capacity
     }
 
-    fn has_class(&self, extent: &Extent) -> bool {
+    /// Whether an extent is on the policy's volume class.
+    pub fn has_class(&self, extent: &Extent) -> bool {
         let class = self.map.classes.get(&self.policy.name);
         extent.metachunks.iter().all(|metachunk| self.map.class_of_row(&metachunk.volumes) == class)
     }

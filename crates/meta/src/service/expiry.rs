@@ -4,9 +4,12 @@
 //! A client sends each attempt with an expiry, by its estimate of the node's clock. After that time, the attempt's
 //! command no longer enters the log.
 
-use super::{Services, auth::rights::is_daemon, scan_ahead::scan_ahead, sender::Sender};
+use super::{
+    Services, auth::rights::is_daemon, release::stated_level, scan_ahead::scan_ahead,
+    sender::Sender,
+};
 use crate::consensus::partition::{Partition, RequestError};
-use model::{Error, RequestId};
+use model::{Error, RequestId, level};
 use proto::{ATTEMPT_LIFETIME, CLOCK_TRAILER, EXPIRES_HEADER};
 use state::{Command, CommandResponse};
 use tonic::{Request, Status};
@@ -30,6 +33,7 @@ impl Services {
             accepts_recent,
             sender: Sender::of(request),
             serves_user: !is_daemon(request),
+            reads_compressed: stated_level(request) >= Some(level::COMPRESSION),
         }
     }
 

@@ -42,6 +42,8 @@ pub struct Services {
     sender: Sender,
     /// Whether that call has a user's token, and not the cluster's secret.
     serves_user: bool,
+    /// Whether its sender can read compressed data.
+    reads_compressed: bool,
 }
 
 impl Services {
@@ -53,6 +55,7 @@ impl Services {
             accepts_recent: false,
             sender: Sender::Unknown,
             serves_user: false,
+            reads_compressed: true,
         }
     }
 

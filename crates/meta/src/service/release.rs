@@ -13,10 +13,12 @@ use tonic::Request;
 const SAFE_LINKS: u32 = 12;
 
 /// The library states its highest feature level in each call. Other callers, such as chunk servers, state none.
+pub(super) fn stated_level(request: &Request<()>) -> Option<u32> {
+    request.metadata().get(proto::LEVEL_HEADER)?.to_str().ok()?.parse().ok()
+}
+
 pub(super) fn check_release(request: &Request<()>, message: &dyn Any) -> Result<(), Error> {
-    let header = request.metadata().get(proto::LEVEL_HEADER);
-    let stated = header.and_then(|value| value.to_str().ok()?.parse::<u32>().ok());
-    let is_too_old = match stated {
+    let is_too_old = match stated_level(request) {
         Some(stated) if is_daemon(request) => stated < level::FLOOR,
         Some(stated) => stated < SAFE_LINKS && prepares_link(message),
         None => is_daemon(request) && is_lookup_of_gateway(message),

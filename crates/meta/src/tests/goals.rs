@@ -67,6 +67,7 @@ impl GoalFixture {
             write: WriteId(prepared.write),
             volumes: prepared.placements[0].volumes.iter().map(|id| Some(VolumeId(*id))).collect(),
             rewritten: Vec::new(),
+            compression: None,
         }];
         let blob = prepared.blob[..].try_into().unwrap();
         let extent =

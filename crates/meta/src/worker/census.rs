@@ -138,6 +138,7 @@ impl PartitionLeader {
             queued: least_queued_tolerance.map(|tolerance| tolerance - silent as i32),
             comparison: dated_passes(&*view, Worker::Comparison).map_err(internal_error)?,
             moves: dated_passes(&*view, Worker::Moves).map_err(internal_error)?,
+            compression: Some(dated_passes(&*view, Worker::Reencode).map_err(internal_error)?),
             goals: Arc::unwrap_or_clone(registry.goals()?),
             weakened: last.is_some_and(|last| last.alarms != self.partition.goal_watch().alarms()),
             reencode,

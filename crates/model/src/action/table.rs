@@ -240,6 +240,7 @@ actions! {
     CairnResolvePrincipal "cairn:ResolvePrincipal" cairn(Service);
     CairnSetAccountMirror "cairn:SetAccountMirror" cairn(Service);
     CairnSetAccountQuota "cairn:SetAccountQuota" cairn(Account).native(Role(RESELLER)).swift("POST");
+    CairnSetCompression "cairn:SetCompression" cairn(Service);
     CairnSetGoal "cairn:SetGoal" cairn(Service);
     CairnSetMinParity "cairn:SetMinParity" cairn(Service);
     CairnSetPoliciesBind "cairn:SetPoliciesBind" cairn(Service);

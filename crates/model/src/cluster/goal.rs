@@ -95,6 +95,8 @@ pub struct Goals {
     pub restored_epoch: u64,
     /// The least parity that new data may have.
     pub min_parity: u8,
+    /// Whether an operator has turned compression off.
+    pub compression_off: bool,
 }
 
 impl Goals {

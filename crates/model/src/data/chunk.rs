@@ -77,6 +77,7 @@ impl<'de> Deserialize<'de> for ChunkName {
 
 /// The chunk locations of one metachunk: one entry of a chunk map.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(remote = "Self")]
 pub struct Metachunk {
     /// Bytes of object data in the metachunk.
     pub length: u64,
@@ -86,9 +87,85 @@ pub struct Metachunk {
     pub volumes: Vec<Option<VolumeId>>,
     /// Positions that were rebuilt or moved after the upload, each with the write id of the newer chunk.
     pub rewritten: Vec<(u8, WriteId)>,
+    /// Present if the chunks hold the data compressed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub compression: Option<Compression>,
+}
+
+/// How a compressed metachunk is stored.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Compression {
+    /// The bytes that are cut into stripes.
+    pub stored: u64,
+    /// The encoded index of its frames. Empty if only the chunks' footers have the index.
+    pub index: Vec<u8>,
+}
+
+impl Compression {
+    /// The longest index in the chunk map of an object: that of 64 frames. Only the first metachunk has one.
+    pub const MAX_INDEX_BYTES: usize = 5 + 2 * 64;
+}
+
+/// A stored row has no field in reserve. So that of a compressed metachunk lists this impossible volume first, and its
+/// [`Compression`] follows it.
+const COMPRESSED: Option<VolumeId> = Some(VolumeId(0));
+
+impl Serialize for Metachunk {
+    fn serialize<S: Serializer>(&self, s: S) -> Result<S::Ok, S::Error> {
+        let Self { length, write, volumes, rewritten, compression } = self;
+        match compression {
+            _ if s.is_human_readable() => Self::serialize(self, s),
+            None => (length, write, volumes, rewritten).serialize(s),
+            Some(compression) => {
+                let volumes = [&[COMPRESSED], &volumes[..]].concat();
+                (length, write, volumes, rewritten, compression).serialize(s)
+            }
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for Metachunk {
+    fn deserialize<D: Deserializer<'de>>(d: D) -> Result<Self, D::Error> {
+        if d.is_human_readable() {
+            Self::deserialize(d)
+        } else {
+            d.deserialize_tuple(5, RowVisitor)
+        }
+    }
+}
+
+struct RowVisitor;
+
+impl<'de> de::Visitor<'de> for RowVisitor {
+    type Value = Metachunk;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a row of a chunk map")
+    }
+
+    fn visit_seq<A: de::SeqAccess<'de>>(self, mut fields: A) -> Result<Metachunk, A::Error> {
+        let too_short = || de::Error::custom("a row of a chunk map is truncated");
+        let mut row = Metachunk {
+            length: fields.next_element()?.ok_or_else(too_short)?,
+            write: fields.next_element()?.ok_or_else(too_short)?,
+            volumes: fields.next_element()?.ok_or_else(too_short)?,
+            rewritten: fields.next_element()?.ok_or_else(too_short)?,
+            compression: None,
+        };
+        if row.volumes.first() == Some(&COMPRESSED) {
+            row.volumes.remove(0);
+            row.compression = Some(fields.next_element()?.ok_or_else(too_short)?);
+        }
+        Ok(row)
+    }
 }
 
 impl Metachunk {
+    /// The bytes that are cut into stripes, from which the sizes of the chunks follow.
+    pub fn stored_length(&self) -> u64 {
+        self.compression.as_ref().map_or(self.length, |compression| compression.stored)
+    }
+
     /// The write id of one position.
     pub fn write_of(&self, position: u8) -> WriteId {
         self.rewritten.iter().find(|(p, _)| *p == position).map_or(self.write, |(_, w)| *w)
@@ -133,6 +210,16 @@ impl Extent {
     /// Bytes of object data in the extent.
     pub fn length(&self) -> u64 {
         self.metachunks.iter().map(|m| m.length).sum()
+    }
+
+    /// The bytes that compression saves, before redundancy.
+    pub fn saved_bytes(&self) -> u64 {
+        self.metachunks.iter().map(|m| m.length.saturating_sub(m.stored_length())).sum()
+    }
+
+    /// Whether any metachunk is compressed.
+    pub fn is_compressed(&self) -> bool {
+        self.metachunks.iter().any(|m| m.compression.is_some())
     }
 
     /// Every chunk that should be on a disk, with its volume.

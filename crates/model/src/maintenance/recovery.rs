@@ -83,6 +83,8 @@ pub struct Label {
     pub content: BlobId,
     /// Bytes of object data in the metachunk.
     pub length: u64,
+    /// As the metachunk's row has it.
+    pub compression: Option<crate::Compression>,
     /// The policy.
     pub policy: PolicyName,
     /// The method.
@@ -280,7 +282,13 @@ impl Remains {
 fn metachunk_from_chunks(chunks: &[(ChunkName, VolumeId)], label: &Label) -> Metachunk {
     let write = chunks.iter().map(|entry| entry.0.write).fold(chunks[0].0.write, Ord::min);
     let volumes = vec![None; label.method.width()];
-    let mut metachunk = Metachunk { length: label.length, write, volumes, rewritten: Vec::new() };
+    let mut metachunk = Metachunk {
+        length: label.length,
+        write,
+        volumes,
+        rewritten: Vec::new(),
+        compression: label.compression.clone(),
+    };
     chunks.iter().for_each(|(chunk, volume)| metachunk.name(chunk, *volume));
     metachunk
 }

@@ -121,7 +121,10 @@ impl GoalCount {
         class: Option<&Class>,
     ) {
         let rewritten = data.bytes.saturating_sub(kept.bytes);
-        let encoded = method.chunk_bytes(rewritten) * method.width() as u64;
+        let saved =
+            u128::from(data.saved_bytes) * u128::from(rewritten) / u128::from(data.bytes.max(1));
+        let encoded =
+            method.chunk_bytes(rewritten.saturating_sub(saved as u64)) * method.width() as u64;
         self.kept += kept;
         self.objects += data.objects;
         self.bytes += data.bytes;
@@ -168,6 +171,7 @@ mod tests {
             objects: 1,
             bytes,
             stored_bytes,
+            saved_bytes: 0,
             locked_objects: 1,
             locked_bytes: bytes / 3,
         };

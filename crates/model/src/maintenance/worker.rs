@@ -186,9 +186,9 @@ impl Worker {
         self.has_passes() || self == Self::Backup
     }
 
-    /// Whether an operator can request a pass. A pass of `Moves` is a rebalance.
+    /// Whether an operator can request a pass. A pass of `Moves` is a rebalance, and one of `Reencode` compresses.
     pub fn has_passes(self) -> bool {
-        matches!(self, Self::Moves | Self::Census | Self::Comparison | Self::Scrub)
+        matches!(self, Self::Moves | Self::Reencode | Self::Census | Self::Comparison | Self::Scrub)
     }
 }
 

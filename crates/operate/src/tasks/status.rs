@@ -44,6 +44,8 @@ pub struct StoreStatus {
     pub free: u64,
     /// Null if the metadata did not answer in time.
     pub stored: Option<Stored>,
+    /// The bytes of objects that compression saves, before redundancy.
+    pub saved_by_compression: u64,
     /// When the metadata was last backed up, in microseconds since 1970.
     pub backed_up: Option<u64>,
     /// Empty if the state is `healthy`.
@@ -88,6 +90,7 @@ impl Task for GetStatus {
             capacity: brief.capacity,
             free: brief.free,
             stored: stored(&cx.client).await,
+            saved_by_compression: survey.saved_by_compression(),
             backed_up: survey.worker(Worker::Backup).proof,
             is_from_last_scan: !collected.has_new_census || !report.health.counted,
             verdict: report.advice.verdict,

@@ -13,7 +13,7 @@ pub fn check_can_run(worker: Worker) -> anyhow::Result<()> {
     if worker == Worker::Moves {
         return Err(usage!("to start the moves worker, run `cairn rebalance`"));
     }
-    if worker == Worker::Reencode || Worker::IN_GATEWAYS.contains(&worker) {
+    if Worker::IN_GATEWAYS.contains(&worker) {
         return Err(usage!("the {worker} worker starts by itself when it has work"));
     }
     Ok(())

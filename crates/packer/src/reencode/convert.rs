@@ -82,7 +82,7 @@ impl Conversion {
         }
     }
 
-    fn partition(&self) -> &PartitionHandle {
+    pub(super) fn partition(&self) -> &PartitionHandle {
         &self.converter.blobs.partition
     }
 
@@ -167,6 +167,15 @@ impl Conversion {
         let _permits = self.converter.limits.admit(self.partition(), &self.owner).await;
         let Some((source, target)) = self.outdated(blob, transition)? else { return Ok(None) };
         target.check_space(&source.extent)?;
+        self.replace_last_segment(source, target.policy).await.map(Some)
+    }
+
+    /// Returns the segment's length.
+    pub(super) async fn replace_last_segment(
+        &self,
+        source: ExtentSource,
+        policy: Policy,
+    ) -> Result<u64, Error> {
         let lengths =
             Vec::from_iter(source.extent.metachunks.iter().map(|metachunk| metachunk.length));
         let max_bytes =
@@ -175,14 +184,14 @@ impl Conversion {
             source.version_extents as u64 - 1,
             u64::from(source.version_metachunks) - lengths.len() as u64,
         );
-        let segment = Segment::last(&lengths, max_bytes, others, &target.policy)?;
-        let written = Box::pin(self.copy(&source, &segment, target.policy)).await?;
+        let segment = Segment::last(&lengths, max_bytes, others, &policy)?;
+        let written = Box::pin(self.copy(&source, &segment, policy)).await?;
         let (partition, new) = (self.partition().clone(), written.extent().clone());
         let bytes = new.length();
         let replace = async move {
             partition.replace_extent(&source, segment.keep, new).await.map(|()| true)
         };
-        self.commit(written, bytes, replace).await.map(|()| Some(bytes))
+        self.commit(written, bytes, replace).await.map(|()| bytes)
     }
 
     /// Streams a segment into a new blob. Encrypted bytes need no key.
@@ -241,7 +250,7 @@ impl Conversion {
         Source::stream(pieces).sized(length)
     }
 
-    async fn pace(&self, bytes: u64) {
+    pub(super) async fn pace(&self, bytes: u64) {
         self.converter.limits.pace(self.partition(), bytes).await;
         self.meter.count(bytes);
     }
@@ -359,7 +368,7 @@ impl Conversion {
     }
 
     /// Adds the intact objects to a draft, and fails if there are others.
-    async fn gather(
+    pub(super) async fn gather(
         &self,
         draft: &mut PackDraft,
         pack: &Extent,
@@ -380,25 +389,29 @@ impl Conversion {
     }
 
     async fn flush(&self, repack: Repack, outcomes: &mut [Result<(), Error>]) {
-        if let Err(error) =
-            Box::pin(self.write_pack(repack.draft, Vec::from_iter(repack.relabel))).await
-        {
-            repack.sources.into_iter().for_each(|index| outcomes[index] = Err(error.clone()));
+        let Repack { draft, sources, relabel } = repack;
+        let write = async {
+            let Some(name) = relabel.first() else { return Ok(()) };
+            let policy = self.partition().target(name)?.policy;
+            self.write_pack(draft, policy, Vec::from_iter(relabel)).await
+        };
+        if let Err(error) = Box::pin(write).await {
+            sources.into_iter().for_each(|index| outcomes[index] = Err(error.clone()));
         }
     }
 
-    async fn write_pack(
+    pub(super) async fn write_pack(
         &self,
         mut draft: PackDraft,
+        policy: Policy,
         relabel: Vec<PolicyName>,
     ) -> Result<(), Error> {
         let (converter, partition, parts) =
             (self.converter.clone(), self.partition(), draft.take_parts()?);
-        let (Some((_, first)), Some(name)) = (draft.objects().first(), relabel.first()) else {
+        let Some((_, first)) = draft.objects().first() else {
             return Ok(());
         };
-        let placer =
-            partition.begin_full_blob(partition.target(name)?.policy, BlobPurpose::Pack).await?;
+        let placer = partition.begin_full_blob(policy, BlobPurpose::Pack).await?;
         let written = converter.blobs.write(placer, first, None, parts).await?;
         let (extent, bytes) =
             (written.extent().clone(), draft.objects().iter().map(|(_, object)| object.size).sum());

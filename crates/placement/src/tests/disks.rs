@@ -69,8 +69,13 @@ fn chunks_leave_a_crowded_disk() {
     let (volumes, method) = (server("aaaaaabcdef"), Method::Erasure { data: 4, parity: 2 });
     let domains = FailureDomains::new(&volumes);
     let locations = (1..=6).map(|id| Some(VolumeId(id))).collect();
-    let mut metachunk =
-        Metachunk { length: 1, write: WriteId(1), volumes: locations, rewritten: Vec::new() };
+    let mut metachunk = Metachunk {
+        length: 1,
+        write: WriteId(1),
+        volumes: locations,
+        rewritten: Vec::new(),
+        compression: None,
+    };
     let mut balance = VolumeBalance::new(&volumes, &BTreeMap::new()).offering_none();
     for seed in 0..5 {
         assert!(domains.is_crowded(method, &metachunk.volumes));

@@ -61,6 +61,7 @@ fn extent(method: Method, volumes: &[VolumeId]) -> Extent {
             write: WriteId(1),
             volumes,
             rewritten: Vec::new(),
+            compression: None,
         }],
     }
 }

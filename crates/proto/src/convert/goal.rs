@@ -36,6 +36,6 @@ impl TryFrom<v1::Goal> for Goal {
 impl_wire!(Goal: TryFrom<v1::Goal>);
 
 convert!(Goals <=> v1::Goals {
-    goals, former_defaults, restored_epoch,
+    goals, former_defaults, restored_epoch, compression_off,
     min_parity: Narrow("the minimum parity"),
 });

@@ -25,7 +25,7 @@ convert_infallible!(Recovery <=> v1::Recovery {
 });
 
 convert!(Label <=> v1::Label {
-    origin, content, length, policy, method, account, container, object,
+    origin, content, length, compression, policy, method, account, container, object,
 });
 
 convert!(Remains <=> Blob { label: Required("label"), extent: Required("extent") });

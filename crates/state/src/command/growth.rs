@@ -78,6 +78,7 @@ impl Command {
                 | Self::FitDefaultPolicy(_)
                 | Self::SetGoal(_)
                 | Self::SetMinParity(_)
+                | Self::SetCompression(_)
                 | Self::FinishTransition(_)
                 | Self::RefreshAccount { .. }
                 | Self::RefreshContainer { .. }

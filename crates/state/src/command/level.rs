@@ -4,7 +4,7 @@
 //! is logged only once the partition is at its level, which every replica then supports.
 
 use super::{Command, PutAccessKey, PutExpiringKey, SetSite};
-use model::{Condition, Role, Timeline, level};
+use model::{Condition, Role, Timeline, Worker, level};
 
 impl Command {
     /// The lowest feature level of a partition whose log may hold the command, or 0 if the previous release knows it.
@@ -20,6 +20,10 @@ impl Command {
             Self::PutAccessKey(PutAccessKey::Admin { .. })
             | Self::PutExpiringKey(PutExpiringKey { put: PutAccessKey::Admin { .. }, .. }) => {
                 level::ADMIN_KEYS
+            }
+            Self::SetCompression(_) => level::COMPRESSION,
+            Self::SetWorker(set) if set.worker == Worker::Reencode && set.change.run => {
+                level::COMPRESSION
             }
             Self::RemoveEvents { .. } => level::EVENT_BACKLOG,
             Self::FitDefaultPolicy(_) => level::CHOSEN_DEFAULT,

@@ -72,11 +72,14 @@ pub fn goals(view: &dyn Read) -> Result<Goals, Failure> {
     let goals: Vec<goal::GoalRecord> = all_records(view, &goal::all())?;
     let former: Vec<FormerDefault> = all_records(view, &goal::former_defaults())?;
     let min: Option<goal::MinParity> = kv::get(view, goal::min_parity_key().as_bytes())?;
+    let compression: Option<cluster::CompressionSwitch> =
+        kv::get(view, cluster::compression_key().as_bytes())?;
     let restored_epoch = match super::recovery(view)? {
         Some(recovery) => BeginRecovery::first_number(recovery.era),
         None => 0,
     };
     Ok(Goals {
+        compression_off: compression.is_some_and(|switch| !switch.0),
         min_parity: min.map_or(0, |min| min.0),
         goals: goals.into_iter().map(|record| record.goal).collect(),
         former_defaults: former

@@ -378,7 +378,7 @@ pub fn referenced_bytes(
     };
     let is_referenced = metachunk.write_of(chunk.position) == chunk.write
         && metachunk.volumes.get(usize::from(chunk.position)) == Some(&Some(volume));
-    Ok(is_referenced.then(|| extent.method.chunk_bytes(metachunk.length)))
+    Ok(is_referenced.then(|| extent.method.chunk_bytes(metachunk.stored_length())))
 }
 
 /// When the data of a version was last changed, at the latest. `None` unless the version was changed in place since

@@ -43,6 +43,7 @@ fn entries_of_all_levels() -> Vec<(u32, Entry)> {
         (0, of_upgrade),
         (level::SETS, of_sets),
         (level::EVENT_BACKLOG, of_events),
+        (level::COMPRESSION, entries_of(vec![Command::SetCompression(false)])),
     ];
     let all = all.into_iter().chain(later);
     all.flat_map(|(level, entries)| entries.into_iter().map(move |entry| (level, entry))).collect()
@@ -101,7 +102,7 @@ fn every_command_reads_back() {
     numbers.sort_unstable();
     numbers.dedup();
     // Every command needs a sample. When you add a command, add its sample and increase this count.
-    assert_eq!(numbers, (0..119).collect::<Vec<u8>>());
+    assert_eq!(numbers, (0..120).collect::<Vec<u8>>());
 }
 
 #[test]
@@ -337,6 +338,7 @@ fn decode_as_every_record(key: &[u8], value: &[u8]) {
     let _ = kv::decode::<kv::admin::goal::FormerCode>(key, value);
     let _ = kv::decode::<kv::admin::goal::MinParity>(key, value);
     let _ = kv::decode::<kv::admin::cluster::DefaultChoice>(key, value);
+    let _ = kv::decode::<kv::admin::cluster::CompressionSwitch>(key, value);
     let _ = kv::decode::<kv::objects::transition::TransitionRecord>(key, value);
     let _ = kv::decode::<kv::admin::iam::IdentityRecord>(key, value);
     let _ = kv::decode::<kv::admin::iam::NumberedAccount>(key, value);

@@ -333,6 +333,7 @@ pub(super) fn extent(blob: BlobId, size: u64, metachunks: u64, time: u64) -> Ext
         write: WriteId::new(time / 1000, 5),
         volumes: (1..=4).map(|v| Some(VolumeId(v))).collect(),
         rewritten: Vec::new(),
+        compression: None,
     };
     Extent {
         blob,

@@ -309,7 +309,7 @@ async fn move_chunk(
     let Some((_, metachunk_info)) = read_metachunk(&*leader.partition.local_view(), key)? else {
         return Ok(RebuildOutcome::Stale);
     };
-    let bytes = metachunk_info.method.chunk_bytes(metachunk_info.locations.length);
+    let bytes = metachunk_info.method.chunk_bytes(metachunk_info.locations.stored_length());
     pace(old_volumes[usize::from(position)], bytes).await;
     pace(Some(target), bytes).await;
 

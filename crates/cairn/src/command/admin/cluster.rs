@@ -1,6 +1,6 @@
 //! `cairn cluster`.
 
-use super::{clock, health, min_parity};
+use super::{clock, compression, health, min_parity};
 use crate::{
     arguments::{ClusterAction, ClusterCommand},
     command::common::{jobs::JobTotals, readiness, session, waiting},
@@ -156,6 +156,9 @@ async fn run_action(command: ClusterCommand, output: Output) -> anyhow::Result<E
             }
             if let Some(parity) = args.min_parity {
                 min_parity::run(&client, parity, args.plan, output).await?;
+            }
+            if let Some(on) = args.compression {
+                compression::run(&client, on, args.plan, output).await?;
             }
             if args.confirm_clock {
                 clock::confirm(&client, args.plan, output).await?;

@@ -3,6 +3,7 @@
 pub mod alert;
 mod clock;
 pub mod cluster;
+mod compression;
 pub mod garbage;
 mod health;
 pub mod host;

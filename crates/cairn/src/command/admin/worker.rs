@@ -23,6 +23,9 @@ pub async fn run(command: WorkerCommand, output: Output) -> anyhow::Result<Exit>
             if wait.is_some() && worker == Worker::Comparison {
                 check_no_volume_skipped(&survey)?;
             }
+            if wait.is_some() && worker == Worker::Reencode {
+                check_all_rewritten(&survey)?;
+            }
             (survey, Some(worker))
         }
     };
@@ -46,6 +49,16 @@ pub async fn run(command: WorkerCommand, output: Output) -> anyhow::Result<Exit>
         note_unscrubbed_volumes(&survey, output);
     }
     Ok(Exit::Ok)
+}
+
+fn check_all_rewritten(survey: &Survey) -> anyhow::Result<()> {
+    let stuck = survey.worker(Worker::Reencode).last.unwrap_or_default().stuck;
+    anyhow::ensure!(
+        stuck == 0,
+        "the pass could not rewrite {stuck} of the objects and packs, which stay as they are: \
+         the log of the metadata node has the reasons"
+    );
+    Ok(())
 }
 
 fn note_unscrubbed_volumes(survey: &Survey, output: Output) {

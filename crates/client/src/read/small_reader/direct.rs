@@ -1,4 +1,4 @@
-//! The direct read of a packed object: exactly its bytes, usually with one request.
+//! The direct read of a packed object: exactly its bytes or their compressed frames, usually with one request.
 //!
 //! Block checksums are not read, so the caller must verify the object's hash. The read gives up at the first error, and
 //! leaves decoding and damage reports to the ordinary reader.
@@ -12,6 +12,7 @@ use futures::future::try_join_all;
 use model::{ChunkName, Extent, Method};
 use std::{cmp::Reverse, ops::Range};
 use stripe::StripeGeometry;
+use stripe::frame::{FrameDecoder, FrameIndex};
 use stripe::read::ChunkLoss;
 use tokio::time::{Instant, timeout};
 
@@ -31,47 +32,69 @@ pub(super) async fn read(
     range: Range<u64>,
     is_short: bool,
 ) -> Option<Bytes> {
-    match pieces(servers, volumes, pack, range)?.as_slice() {
-        [only] => only.fetch(servers, is_short).await.ok(),
-        several => {
-            let fetches: Vec<_> =
-                several.iter().map(|piece| piece.fetch(servers, is_short)).collect();
-            Some(try_join_all(fetches).await.ok()?.concat().into())
+    let mut parts = Vec::new();
+    for (number, range) in metachunk_ranges(pack, range) {
+        let row = pack.metachunks.get(number as usize)?;
+        if row.compression.is_none() {
+            parts.extend(
+                fetch(servers, pieces(servers, volumes, pack, number, range)?, is_short).await?,
+            );
+            continue;
+        }
+        let index = FrameIndex::of_row(pack.origin, number, row).ok()??;
+        let pieces = pieces(servers, volumes, pack, number, index.stored_range(&range))?;
+        let mut decoder = FrameDecoder::new(index, range);
+        decoder.push(fetch(servers, pieces, is_short).await?);
+        // The copy keeps no whole frame alive in a cache.
+        while let Some(plain) = decoder.next(|bytes| vec![0; bytes]).ok()? {
+            parts.push(Bytes::copy_from_slice(&plain));
         }
     }
+    if parts.len() == 1 { parts.pop() } else { Some(parts.concat().into()) }
 }
 
-/// Splits a range into chunk ranges. Returns `None` if a chunk is absent, or its volume is degraded.
+async fn fetch(
+    servers: &ChunkClient,
+    pieces: Vec<DirectRange<'_>>,
+    is_short: bool,
+) -> Option<Vec<Bytes>> {
+    if let [only] = pieces.as_slice() {
+        return Some(vec![only.fetch(servers, is_short).await.ok()?]);
+    }
+    let fetches: Vec<_> = pieces.iter().map(|piece| piece.fetch(servers, is_short)).collect();
+    try_join_all(fetches).await.ok()
+}
+
+/// Splits a range of a metachunk's stored bytes into chunk ranges. Returns `None` if a chunk is absent, or its volume
+/// is degraded.
 fn pieces<'a>(
     servers: &ChunkClient,
     volumes: &'a [VolumeRef],
     pack: &Extent,
+    number: u32,
     range: Range<u64>,
 ) -> Option<Vec<DirectRange<'a>>> {
     let (health, geometry) = (&servers.health, StripeGeometry::new(pack.method));
     let rank = |volume: &VolumeRef| (health.latency(volume.id).as_millis(), Reverse(volume.score));
+    let metachunk = pack.metachunks.get(number as usize)?;
+    let usable_volume = |position: usize| {
+        let id = (*metachunk.volumes.get(position)?)?;
+        let volume = volumes.iter().find(|volume| volume.id == id)?;
+        (!servers.is_degraded(volume)).then_some((position, volume))
+    };
+    let best_copy =
+        || (0..metachunk.volumes.len()).filter_map(usable_volume).min_by_key(|copy| rank(copy.1));
     let mut pieces = Vec::new();
-    for (number, range) in metachunk_ranges(pack, range) {
-        let metachunk = pack.metachunks.get(number as usize)?;
-        let usable_volume = |position: usize| {
-            let id = (*metachunk.volumes.get(position)?)?;
-            let volume = volumes.iter().find(|volume| volume.id == id)?;
-            (!servers.is_degraded(volume)).then_some((position, volume))
-        };
-        let best_copy = || {
-            (0..metachunk.volumes.len()).filter_map(usable_volume).min_by_key(|copy| rank(copy.1))
-        };
-        for stripe_range in geometry.range(metachunk.length, range) {
-            let block = stripe_range.stripe.block().start;
-            for (fragment, within) in stripe_range.fragments() {
-                let (position, volume) = match pack.method {
-                    Method::Copies { .. } => best_copy()?,
-                    Method::Erasure { .. } => usable_volume(fragment)?,
-                };
-                let chunk = pack.chunk_name(number, position as u8)?;
-                let range = block + within.start as u64..block + within.end as u64;
-                pieces.push(DirectRange { volume, chunk, range });
-            }
+    for stripe_range in geometry.range(metachunk.stored_length(), range) {
+        let block = stripe_range.stripe.block().start;
+        for (fragment, within) in stripe_range.fragments() {
+            let (position, volume) = match pack.method {
+                Method::Copies { .. } => best_copy()?,
+                Method::Erasure { .. } => usable_volume(fragment)?,
+            };
+            let chunk = pack.chunk_name(number, position as u8)?;
+            let range = block + within.start as u64..block + within.end as u64;
+            pieces.push(DirectRange { volume, chunk, range });
         }
     }
     Some(pieces)

@@ -30,6 +30,7 @@ use tokio::{
     sync::mpsc,
     time::{Instant, MissedTickBehavior, interval_at},
 };
+use tokio_util::sync::CancellationToken;
 
 /// The interval between progress checks.
 const TICK: Duration = Duration::from_millis(500);
@@ -122,7 +123,11 @@ impl WritePlanDriver {
     }
 
     /// Runs the write to completion. Returns `None` if it failed.
-    pub(super) async fn run(mut self, placement: MetachunkPlacement) -> Option<MetachunkOutcome> {
+    pub(super) async fn run(
+        mut self,
+        placement: MetachunkPlacement,
+        accepted: CancellationToken,
+    ) -> Option<MetachunkOutcome> {
         let volumes: Vec<_> = placement.volumes.iter().map(|v| v.as_ref().map(|v| v.id)).collect();
         if self.number == 0 && !self.wait_for_backlogs(&volumes).await {
             self.fail(disks_overloaded().into());
@@ -144,6 +149,10 @@ impl WritePlanDriver {
                 }
             }
             commands = Vec::new();
+            if !accepted.is_cancelled() && self.queues.iter().all(BodyQueue::is_accepted_or_dropped)
+            {
+                accepted.cancel();
+            }
             if let Some(event) = self.next_event(&mut ticks).await {
                 match event {
                     WriteEvent::Connected(position) => drop(self.connected.insert(position)),
@@ -334,6 +343,7 @@ impl WritePlanDriver {
                     // A hung disk of this process keeps the batch that it is writing.
                     if volume.is_some_and(|v| self.context.servers.is_local(v)) {
                         self.context.window.replace_slot();
+                        self.context.frame_window.replace_slot();
                     }
                     self.cancel(position, "the transfer stalled");
                 }

@@ -10,7 +10,7 @@ use crate::{
     read::blocks::{BlockStream, ChunkSource, needed_positions, stripe_slices},
     rpc::chunk_servers::ChunkClient,
     write::{
-        encoder::{Batch, BatchLayout, StripeEncoder},
+        encoder::{Batch, BatchLayout},
         metachunk::MetachunkPlacement,
     },
 };
@@ -92,7 +92,7 @@ impl DataWriter {
         StoredChunks {
             servers: self.context.servers.clone(),
             chunks: chunks.collect(),
-            stripes: geometry.range(stored.length, 0..stored.length).collect(),
+            stripes: geometry.range(written.sent_bytes, 0..written.sent_bytes).collect(),
             losses: Vec::new(),
         }
     }
@@ -114,8 +114,6 @@ impl DataWriter {
         let absent =
             positions.filter(|(_, chunk)| chunk.is_none()).fold(0, |mask, (p, _)| mask | 1 << p);
         let mut reader = StripeReader::new(method, (0..method.width()).collect(), absent)?;
-        let mut encoder = StripeEncoder::new(method)?;
-        encoder.is_hashing = false;
         // The upload's own window may hold a stripe that is half filled.
         let window = TransferWindow::new(STRIPES_IN_FLIGHT);
         let layout = BatchLayout::new(method, 1);
@@ -126,11 +124,11 @@ impl DataWriter {
             for slice in source.read(&mut reader, method, &range).await? {
                 batch.append(&slice);
             }
-            encoder.encode(&mut batch, true)?;
-            new.bytes += batch.bytes() as u64;
-            new.writer.push(batch.seal(&mut new.checksums).blocks);
+            self.encoder.encode_stored(&mut batch)?;
+            let sealed = batch.seal(&mut new.checksums);
+            new.push(sealed.blocks, sealed.encoded_bytes);
         }
-        if new.bytes != old.bytes
+        if new.sent_bytes != old.sent_bytes
             || new.checksums.stripes.finish() != old.checksums.stripes.finish()
         {
             let message = format!(
@@ -140,6 +138,7 @@ impl DataWriter {
             return Err(Error::corrupt(message));
         }
         new.content = old.content;
+        new.frames = old.frames.clone();
         self.send_footers(&new);
         Ok(new)
     }

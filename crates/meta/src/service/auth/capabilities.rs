@@ -67,6 +67,12 @@ impl Services {
     ) -> Result<(Vec<v1::VolumeRef>, Vec<v1::Capability>), Error> {
         let mut chunks = Vec::new();
         for extent in extents {
+            if extent.is_compressed() && !self.reads_compressed {
+                return Err(Error::invalid(
+                    "the object is stored compressed, and this program is too old to read it: \
+                     build it with the library of the cluster's release, or use the S3 API",
+                ));
+            }
             chunks.extend(extent.chunks().map(|(volume, _)| (extent.blob, volume)));
         }
         let map = self.node.registry.map()?;

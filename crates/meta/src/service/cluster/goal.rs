@@ -54,6 +54,16 @@ pub async fn set_min_parity(
     Ok(v1::Empty {})
 }
 
+#[boxed]
+pub async fn set_compression(
+    services: &Services,
+    message: v1::SetCompressionRequest,
+) -> Result<v1::Empty, RequestError> {
+    let command = Command::SetCompression(message.on);
+    services.propose(services.node.directory(), &message.request_id, command).await?;
+    Ok(v1::Empty {})
+}
+
 fn check_volumes(
     map: &ClusterMap,
     class: Option<&Class>,

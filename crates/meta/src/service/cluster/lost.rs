@@ -146,7 +146,7 @@ impl Services {
         }
         let may_decode = count(ChunkState::Intact) + count(ChunkState::Damaged) >= geometry.data();
         let chunks = &chunks;
-        let length = suspect.metachunk.locations.length;
+        let length = suspect.metachunk.locations.stored_length();
         let if_unreadable = |SuspectObject { object, range }| async move {
             let Some(range) = range else { return Some(object) };
             // A packed object needs only the data chunks that hold its bytes.
@@ -246,6 +246,9 @@ fn objects_in_metachunk(
     };
     let start = offset_of(repair.metachunk);
     let end = offset_of(repair.metachunk + 1);
+    let Some(row) = pack.extent.metachunks.get(repair.metachunk as usize) else {
+        return Ok(Vec::new());
+    };
     let mut objects = Vec::new();
     // The packer limits the number of objects in a pack.
     for SmallObjectInfo { at, size, .. } in read::pack_objects(view, &repair.blob, usize::MAX)? {
@@ -255,6 +258,8 @@ fn objects_in_metachunk(
             && let Some(object) = describe_object(view, &at.container, &at.object, at.version)?
         {
             let range = offset.saturating_sub(start)..offset + size - start;
+            let range =
+                stripe::frame::stored_range(pack.extent.origin, repair.metachunk, row, range);
             objects.push(SuspectObject { object, range: Some(range) });
         }
     }

@@ -220,6 +220,7 @@ impl Services {
         if let Some(volume) = volumes.find(|volume| map.volume(**volume).is_none()) {
             return Err(unknown_volume(*volume));
         }
+        self.node.check_compressed_rows(metachunks)?;
         let goals = self.node.registry.goals()?;
         let is_allowed = |metachunk: &Metachunk| {
             let class = map.class_of_row(&metachunk.volumes);

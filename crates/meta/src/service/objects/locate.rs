@@ -66,8 +66,8 @@ impl Services {
     /// - Without `small`, the caller does not support small objects. The object is first *unpacked*: moved to chunks of
     ///   its own.
     /// - With `place_only`, the caller gets only the location.
-    /// - Otherwise inline data is in the response. For packed data, a daemon gets the pack's chunks, and a user gets
-    ///   the bytes, which this node reads.
+    /// - Otherwise inline data is in the response. For packed data, a daemon gets the pack's chunks. A user gets the
+    ///   bytes, which this node reads, and so does a daemon that is too old for a compressed pack.
     ///
     /// The data may move meanwhile, so the lookup is repeated after an unpacking or a failed read.
     pub(crate) async fn locate(
@@ -113,10 +113,19 @@ impl Services {
                 continue;
             }
             let is_inline = matches!(source, SmallSource::Waiting { .. });
+            let is_compressed =
+                matches!(&source, SmallSource::Packed { extent, .. } if extent.is_compressed());
+            let gets_pack = is_daemon && (self.reads_compressed || !is_compressed);
             let response = self
-                .response_with_small_object(partition, (object, overhead), source, &message)
+                .response_with_small_object(
+                    partition,
+                    (object, overhead),
+                    source,
+                    &message,
+                    gets_pack,
+                )
                 .await?;
-            if is_inline || is_daemon || message.place_only {
+            if is_inline || gets_pack || message.place_only {
                 return Ok(response);
             }
             let reading =
@@ -204,6 +213,7 @@ impl Services {
         (object, overhead): (Object, u64),
         source: SmallSource,
         message: &v1::LocateRequest,
+        gets_pack: bool,
     ) -> Result<v1::LocateResponse, Error> {
         let mut small =
             v1::SmallContent { place: Some(source.place().into()), ..Default::default() };
@@ -213,7 +223,7 @@ impl Services {
                 small.waited_micros = state::micros(partition.time(self.node.now()).since(since));
                 small.content = (!message.place_only).then(|| bytes.0.into());
             }
-            SmallSource::Packed { extent, offset } => {
+            SmallSource::Packed { mut extent, offset } => {
                 if message.verify {
                     small.verified =
                         Box::pin(self.verify_packed(partition, &extent, offset, object.entry.size))
@@ -225,6 +235,10 @@ impl Services {
                     &self.node.registry.sleep,
                     extent.chunks().map(|(volume, _)| volume),
                 )?;
+                // The stored lengths of a pack would tell a user how well the objects of other accounts compress.
+                if message.place_only && !gets_pack {
+                    extent.metachunks.iter_mut().for_each(|row| row.compression = None);
+                }
                 small.pack = Some(extent.into());
             }
         }

@@ -166,6 +166,7 @@ impl Services {
             capability_seconds: self.capability_seconds(),
             blob: blob.0.to_vec(),
             policy: Some(policy.into()),
+            compress: self.node.compresses(&goals),
             volumes: volume_refs(&map, &self.node.registry.sleep, placed.into_iter())?,
             placements: placements.into_iter().map(|p| placement_to_proto(p, width)).collect(),
             ..prepared

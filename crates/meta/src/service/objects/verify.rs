@@ -187,9 +187,16 @@ impl Services {
                 self.node.verify_chunk(find_volume(&map, volume)?, name, pack.origin),
             );
             checks.push(async move {
-                let result = verifying.await.unwrap_or_else(|_| {
+                let mut result = verifying.await.unwrap_or_else(|_| {
                     VerifyResult::Unknown(format!("no response within {VERIFY_TIMEOUT:?}"))
                 });
+                // The reason may name the pack's stored length.
+                if let VerifyResult::Damaged(reason) = &mut result
+                    && self.serves_user
+                    && pack.is_compressed()
+                {
+                    "it fails its checks".clone_into(reason);
+                }
                 let is_lost = matches!(result, VerifyResult::Missing | VerifyResult::Damaged(_));
                 (verified_chunk(name, result), is_lost.then_some((name, volume)))
             });
@@ -287,7 +294,7 @@ fn next_metachunks(
         let limit = MAX_METACHUNKS as u32;
         let page = read::metachunks(view, container, name, version, &extent.blob, first, limit)?;
         for (index, locations) in (first..).zip(page) {
-            let chunk_size = locations.length.div_ceil(extent.method.data() as u64);
+            let chunk_size = locations.stored_length().div_ceil(extent.method.data() as u64);
             chunk_bytes += chunk_size.saturating_mul(extent.method.width() as u64);
             let exceeds_bytes = !metachunks.is_empty() && chunk_bytes > MAX_BYTES;
             if metachunks.len() == MAX_METACHUNKS || exceeds_bytes {

@@ -47,6 +47,7 @@ async fn extent(
         write: WriteId(placed.write),
         volumes,
         rewritten: Vec::new(),
+        compression: None,
     };
     let (policy, method, metachunks) = (policy.name, policy.method, vec![metachunk]);
     Extent { blob, origin: blob, policy, method, chunk_blocks: 1, metachunks }

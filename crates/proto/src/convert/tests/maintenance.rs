@@ -15,6 +15,7 @@ fn goals() -> v1::Goals {
         former_defaults: [("FORMER".into(), 4)].into(),
         restored_epoch: 5,
         min_parity: 6,
+        compression_off: true,
     }
 }
 
@@ -30,6 +31,7 @@ fn stored(kind: i32) -> census::Stored {
         stored_bytes: 13,
         locked_objects: 14,
         locked_bytes: 15,
+        saved_bytes: 16,
     }
 }
 
@@ -109,6 +111,7 @@ fn upkeep() -> v1::UpkeepReport {
         goals: Some(goals()),
         weakened: true,
         reencode: Some(reencode),
+        compression: Some(passes(75)),
     };
     let setting = v1::WorkerSetting {
         worker: Worker::ALL[1].to_string(),
@@ -186,6 +189,7 @@ fn recoveries_and_unclaimed_blobs_round_trip() {
         account: "acme".into(),
         container: "photos".into(),
         object: "cat".into(),
+        compression: None,
     };
     round_trip::<Remains, _>(v1::list_unclaimed_response::Blob {
         label: Some(label),

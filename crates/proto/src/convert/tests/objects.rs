@@ -68,6 +68,7 @@ fn metachunk() -> v1::Metachunk {
         write: 106,
         volumes: vec![107, 0, 108],
         rewritten: vec![v1::metachunk::Rewritten { position: 2, write: 109 }],
+        compression: None,
     }
 }
 

@@ -71,6 +71,7 @@ fn space_reports_round_trip() {
             on_disks: 31,
             chunk_files: 33,
             unmeasured_volumes: vec![32],
+            compression: 22,
         }),
     });
 }

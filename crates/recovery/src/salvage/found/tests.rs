@@ -9,7 +9,8 @@ pub(crate) fn unmarked(number: u8, length: u64, written: u64) -> Remains {
     let policy: PolicyName = "P".parse().unwrap();
     let method = Method::Copies { copies: 1 };
     let write = WriteId::new(written, 0);
-    let metachunk = Metachunk { length, write, volumes: vec![], rewritten: vec![] };
+    let metachunk =
+        Metachunk { length, write, volumes: vec![], rewritten: vec![], compression: None };
     let metachunks = Vec::from_iter((length > 0).then_some(metachunk));
     let label = Label {
         origin,
@@ -20,6 +21,7 @@ pub(crate) fn unmarked(number: u8, length: u64, written: u64) -> Remains {
         account: "a".parse().unwrap(),
         container: "c".parse().unwrap(),
         object: "o".parse().unwrap(),
+        compression: None,
     };
     Remains {
         label,

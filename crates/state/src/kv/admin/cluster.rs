@@ -115,3 +115,13 @@ pub(crate) fn members_key(id: PartitionId) -> RecordKey {
 pub(crate) fn slots_key() -> RecordKey {
     RecordKey::new(RecordKind::Slots)
 }
+
+/// Whether new data is compressed. It is, if this record is absent.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct CompressionSwitch(pub(crate) bool);
+
+impl Record for CompressionSwitch {}
+
+pub(crate) fn compression_key() -> RecordKey {
+    RecordKey::new(RecordKind::CompressionSwitch)
+}

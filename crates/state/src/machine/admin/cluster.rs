@@ -284,3 +284,13 @@ fn members(nodes: &[Node], partition: u32) -> Vec<NodeId> {
 fn unknown_small(policy: &Policy, small: &PolicyName) -> Reason {
     Reason::UnknownSmallPolicy { policy: policy.name.clone(), small: small.clone() }
 }
+
+pub(crate) fn set_compression(
+    cx: &mut ApplyContext,
+    is_on: bool,
+) -> Result<CommandResponse, ApplyError> {
+    let record = existing(cx)?;
+    kv::put(&mut cx.txn, cluster::compression_key(), &cluster::CompressionSwitch(is_on))?;
+    save_changed(cx, record)?;
+    Ok(CommandResponse::Done)
+}

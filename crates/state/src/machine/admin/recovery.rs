@@ -120,7 +120,9 @@ fn adopt_in(
 }
 
 fn check_adoption(old: &Metachunk, new: &Metachunk) -> Result<(), Reason> {
-    let has_same_shape = new.length == old.length && new.volumes.len() == old.volumes.len();
+    let has_same_shape = new.length == old.length
+        && new.stored_length() == old.stored_length()
+        && new.volumes.len() == old.volumes.len();
     let distinct_volumes: BTreeSet<_> = new.volumes.iter().flatten().collect();
     let repeats_volume = distinct_volumes.len() != new.durable();
     if !has_same_shape || repeats_volume {

@@ -33,7 +33,13 @@ pub(crate) fn queue_chunk(
 ) -> Result<(), Fatal> {
     let mut volumes = vec![None; usize::from(chunk.position)];
     volumes.push(Some(volume));
-    let metachunk = Metachunk { length: 0, write: chunk.write, volumes, rewritten: Vec::new() };
+    let metachunk = Metachunk {
+        length: 0,
+        write: chunk.write,
+        volumes,
+        rewritten: Vec::new(),
+        compression: None,
+    };
     queue(cx, chunk.blob, chunk.metachunk, vec![metachunk], grace)
 }
 

@@ -21,6 +21,7 @@ fn remains(extent: &Extent) -> Remains {
         account: "a".parse().unwrap(),
         container: "c".parse().unwrap(),
         object: object(),
+        compression: None,
     };
     Remains { label, extent: extent.clone() }
 }

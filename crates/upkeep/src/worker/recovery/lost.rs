@@ -304,9 +304,11 @@ fn state_of_bytes(extent: &Extent, states: &ChunkStates, range: Option<Range<u64
         let earlier = &extent.metachunks[..number as usize];
         let start: u64 = earlier.iter().map(|metachunk| metachunk.length).sum();
         let within = range.start.saturating_sub(start)..range.end.saturating_sub(start);
+        let row = &extent.metachunks[number as usize];
+        let stored = stripe::frame::stored_range(extent.origin, number, row, within);
         // Unless it must be decoded, a packed object needs only the data chunks that hold its bytes.
         let mut direct = DataState::Intact;
-        for stripe in geometry.range(extent.metachunks[number as usize].length, within) {
+        for stripe in geometry.range(row.stored_length(), stored) {
             for (position, _) in stripe.fragments() {
                 direct = direct.max(chunks.get(position).copied().unwrap_or(DataState::Gone));
             }

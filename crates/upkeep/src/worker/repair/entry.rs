@@ -182,7 +182,7 @@ impl RepairAttempt {
         let Some((position, target)) = self.choose_target(&task, &sources.rebuildable)? else {
             return self.verdict_without_rebuild(&task, &assessment, &sources).await;
         };
-        let bytes = metachunk_info.method.chunk_bytes(metachunk_info.locations.length);
+        let bytes = metachunk_info.method.chunk_bytes(metachunk_info.locations.stored_length());
         // A metachunk that cannot survive another loss is exempt from the rate limit.
         if sources.intact.len() > metachunk_info.method.data() {
             let rate = || node.volume_rate(Worker::Repair);

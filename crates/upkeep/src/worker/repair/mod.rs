@@ -342,7 +342,7 @@ impl RepairWorker {
             needs_verification || outlook.map.volume(id).is_some_and(model::Volume::is_remote)
         };
         let mut volumes = (0..).zip(&metachunk.locations.volumes);
-        metachunk.method.chunk_bytes(metachunk.locations.length) <= SMALL_CHUNK_BYTES
+        metachunk.method.chunk_bytes(metachunk.locations.stored_length()) <= SMALL_CHUNK_BYTES
             && !volumes.any(|(position, id)| id.is_some_and(|id| is_costly(position, id)))
     }
 

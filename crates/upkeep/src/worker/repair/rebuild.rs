@@ -144,7 +144,7 @@ impl RebuildTask<'_> {
             chunk: chunk.to_string(),
             origin: self.metachunk.origin.0.to_vec(),
             method: self.metachunk.method.to_string(),
-            length: self.metachunk.locations.length,
+            length: self.metachunk.locations.stored_length(),
             sources: sources.collect(),
             deadline: DEADLINE.as_millis() as u64,
             era: self.leader.node.registry.generation()?,

@@ -36,7 +36,7 @@ fn map(shape: &[(u8, u8)]) -> ClusterMap {
 }
 
 fn metachunk(volumes: Vec<Option<VolumeId>>) -> Metachunk {
-    Metachunk { length: 1, write: WriteId(1), volumes, rewritten: Vec::new() }
+    Metachunk { length: 1, write: WriteId(1), volumes, rewritten: Vec::new(), compression: None }
 }
 
 #[test]

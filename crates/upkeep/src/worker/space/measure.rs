@@ -130,12 +130,14 @@ fn add_page(page: &ChunkMapPage, measurement: &mut SpaceMeasurement, expected: &
         // A dropped part still has its chunk map, but only waits for its removal.
         let is_dropped = page.dropped_parts.contains(&extent.blob);
         for metachunk in &extent.metachunks {
-            let chunk_bytes = extent.method.chunk_bytes(metachunk.length);
+            let chunk_bytes = extent.method.chunk_bytes(metachunk.stored_length());
             let encoded = chunk_bytes * extent.method.width() as u64;
             if is_dropped {
                 measurement.deletions += encoded;
             } else {
-                measurement.redundancy += encoded.saturating_sub(metachunk.length);
+                measurement.redundancy += encoded.saturating_sub(metachunk.stored_length());
+                measurement.compression +=
+                    metachunk.length.saturating_sub(metachunk.stored_length());
             }
             for position in &metachunk.volumes {
                 match position {

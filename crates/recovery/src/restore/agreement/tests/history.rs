@@ -425,6 +425,7 @@ impl History {
             write: WriteId::new(self.live.now / 1000, 5),
             volumes: self.existing_volumes().into_iter().rev().take(2).map(Some).collect(),
             rewritten: Vec::new(),
+            compression: None,
         };
         let extent = Extent {
             blob,

@@ -54,6 +54,14 @@ pub(super) fn metachunk(
     if !(1..=max).contains(&metachunk.length) {
         return Err(Reason::InvalidMetachunkLength { number, length: metachunk.length, max });
     }
+    let stored = metachunk.stored_length();
+    if !(1..=metachunk.length).contains(&stored) {
+        return Err(Reason::InvalidMetachunkLength {
+            number,
+            length: stored,
+            max: metachunk.length,
+        });
+    }
     if metachunk.volumes.len() != method.width() || !metachunk.rewritten.is_empty() {
         return Err(Reason::InvalidMetachunkWidth {
             number,

@@ -1,0 +1,117 @@
+//! The pass that an operator requests: it compresses stored data, or decompresses it while compression is off.
+//!
+//! Data keeps its policy, code and volume class. A pass that was interrupted starts again, and finds less to do.
+
+use super::{IDLE_INTERVAL, convert::Conversion};
+use crate::{blobs::policy_of, draft::PackDraft};
+use meta::packs::{ChunkMapCursor, ReencodeTarget};
+use model::{BLOCK_BYTES, BlobId, DataKind, Error, Extent, WorkerPass};
+use stripe::frame::FrameIndex;
+use tokio::time::sleep;
+
+/// The most blocks of an extent that are read to tell whether rewriting it is worthwhile.
+const SAMPLES: u64 = 8;
+
+impl Conversion {
+    pub(super) async fn run_pass(self, mut pass: WorkerPass) -> Result<(), Error> {
+        let mut cursor = Some(ChunkMapCursor::default());
+        while let Some(after) = cursor {
+            let (page, next) = self.partition().stored_data(after).await?;
+            for (extent, kind) in page {
+                while self.partition().reason_to_wait().is_some() {
+                    sleep(IDLE_INTERVAL).await;
+                }
+                match Box::pin(self.apply_compression(&extent, kind)).await {
+                    Ok(is_rewritten) => pass.counts.moved += u64::from(is_rewritten),
+                    Err(_) if self.is_gone(&extent.blob)? => {}
+                    Err(error) => {
+                        tracing::warn!(blob = %extent.blob, %error, "cannot change the compression of stored data");
+                        pass.counts.stuck += 1;
+                    }
+                }
+            }
+            cursor = next;
+        }
+        self.partition().note_conversion();
+        self.partition().finish_pass(pass).await
+    }
+
+    fn is_gone(&self, blob: &BlobId) -> Result<bool, Error> {
+        Ok(self.partition().extent_source(blob)?.is_none()
+            && self.partition().pack(blob)?.is_none())
+    }
+
+    /// Returns whether the data was rewritten.
+    async fn apply_compression(&self, extent: &Extent, kind: DataKind) -> Result<bool, Error> {
+        let compresses = self.partition().compresses()?;
+        if extent.is_compressed() == compresses || kind == DataKind::Upload {
+            return Ok(false);
+        }
+        let target = self.partition().target(&extent.policy)?;
+        if !target.has_class(extent) {
+            return Ok(false);
+        }
+        if compresses {
+            // A link would lose the chunks that it shares, and a provider charges for reads.
+            let is_costly = kind == DataKind::Linked || target.is_remote();
+            if is_costly || !self.saves_space(extent).await? {
+                return Ok(false);
+            }
+        }
+        match kind {
+            DataKind::Packed => self.rewrite_pack(extent, &target).await,
+            _ => self.rewrite_extent(&extent.blob, compresses).await,
+        }
+    }
+
+    /// Whether compression saves an eighth of some blocks from all over an extent.
+    async fn saves_space(&self, extent: &Extent) -> Result<bool, Error> {
+        let length = extent.length();
+        let distance = length.div_ceil(SAMPLES).next_multiple_of(BLOCK_BYTES);
+        let (mut plain, mut stored) = (0, 0);
+        for start in (0..SAMPLES).map(|sample| sample * distance).filter(|start| *start < length) {
+            let bytes = BLOCK_BYTES.min(length - start);
+            self.pace(bytes).await;
+            let mut reader = self.converter.blobs.open(extent, start..start + bytes)?;
+            let sample = [reader.read(start, bytes).await?];
+            let mut frames = FrameIndex::new(extent.origin, 0, 1);
+            frames.push(&sample, false).map_err(|error| Error::internal(error.to_string()))?;
+            plain += bytes;
+            stored += frames.stored_length();
+        }
+        Ok(stored * 8 <= plain * 7 && stored < plain)
+    }
+
+    /// Rewrites an extent, one segment after another from its end.
+    async fn rewrite_extent(&self, blob: &BlobId, compresses: bool) -> Result<bool, Error> {
+        let mut is_rewritten = false;
+        loop {
+            let _permits = self.converter.limits.admit(self.partition(), &self.owner).await;
+            // A transition rewrites its version anyway.
+            let source = self.partition().extent_source(blob)?.filter(|source| {
+                source.request.is_none() && source.extent.is_compressed() != compresses
+            });
+            let Some(source) = source else { return Ok(is_rewritten) };
+            if !compresses {
+                self.partition().target(&source.extent.policy)?.check_growth()?;
+            }
+            let policy = policy_of(&source.extent);
+            self.replace_last_segment(source, policy).await?;
+            is_rewritten = true;
+        }
+    }
+
+    async fn rewrite_pack(&self, pack: &Extent, target: &ReencodeTarget) -> Result<bool, Error> {
+        let limits = &self.converter.limits;
+        let _permits =
+            (limits.admit(self.partition(), &self.owner).await, limits.packs.acquire().await);
+        let objects = self.partition().pack_objects(&pack.blob)?;
+        if objects.is_empty() {
+            return Ok(false);
+        }
+        target.check_growth()?;
+        let mut draft = PackDraft::default();
+        self.gather(&mut draft, pack, objects).await?;
+        self.write_pack(draft, policy_of(pack), Vec::new()).await.map(|()| true)
+    }
+}
