@@ -205,6 +205,19 @@ def old_clients(old: str, new: str, scratch: str) -> None:
             expect(cluster.old.run("object", "get", "links", name, "-", *at).stdout == content, f"{name} differs")
         for writer in writers:
             writer.verify()
+        old_client_reads_text(cluster)
+
+
+def old_client_reads_text(cluster: MixedCluster) -> None:
+    """It gets the right bytes, or an error with the remedy."""
+    text, at = b"".join(b"%d GET /films 200\n" % line for line in range(100_000)), ("-a", ACCOUNT)
+    cluster.new.cli("object", "put", "links", "text", "-", *at, data=text)
+    for command in (("get", "links", "text", "-"), ("link", "links", "text", "links", "text-link")):
+        done = cluster.old.run("object", *command, *at)
+        expect(done.returncode and not done.stdout and b"too old to read it" in done.stderr, f"{command}: {done}")
+    cluster.new.cli("cluster", "set", "--compression", "off")
+    cluster.new.cli("worker", "run", "reencode", *WAIT)
+    expect(cluster.old.run("object", "get", "links", "text", "-", *at).stdout == text, "the text differs")
 
 
 if __name__ == "__main__":

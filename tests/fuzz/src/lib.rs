@@ -1,10 +1,11 @@
-//! Fuzz targets for the parsers of S3, IAM, STS, import and replication. `tests/run --long fuzz` runs them.
+//! Fuzz targets for the parsers of S3, IAM, STS, import, replication and compressed data. `tests/run --long fuzz` runs them.
 //!
 //! Each target has a file in `seeds/` with one valid input per line, where `\r\n` stands for CRLF. This file is also
 //! the gateway's test `fuzz`, which runs the targets on their seeds.
 
 mod chunks;
 mod form;
+mod frames;
 mod head;
 mod iam;
 mod listing;
@@ -41,9 +42,10 @@ mod failure {
 pub type Target = fn(&[u8]) -> bool;
 
 /// Every target, by its name.
-pub const TARGETS: [(&str, Target); 12] = [
+pub const TARGETS: [(&str, Target); 13] = [
     ("chunks", chunks::run),
     ("form", form::run),
+    ("frames", frames::run),
     ("head", head::run),
     ("iam", iam::run),
     ("listing", listing::run),

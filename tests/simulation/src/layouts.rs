@@ -73,9 +73,9 @@ pub struct LayoutTracker {
 impl LayoutTracker {
     /// Handles a new chunk file.
     pub fn chunk_written(&mut self, file: &[u8]) {
-        let Ok((StoredFooter { origin, method, length, .. }, _)) = StoredFooter::parse(file) else {
-            return;
-        };
+        let Ok((footer, _)) = StoredFooter::parse(file) else { return };
+        let (origin, method, length) = (footer.origin, footer.method, footer.plain_length());
+        self.reached.extend(footer.frames.map(|_| Stage::Compressed));
         if self.committed.get(&origin).is_some() {
             return;
         }

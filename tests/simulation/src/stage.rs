@@ -61,6 +61,8 @@ pub enum Stage {
     Repacked,
     /// A recovery has adopted a re-encoded blob.
     BlobAdopted,
+    /// A chunk of compressed data is stored.
+    Compressed,
 }
 
 impl Stage {

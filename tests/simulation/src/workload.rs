@@ -292,11 +292,14 @@ impl WorkloadClient {
 
     fn data_of_size(&self, bytes: u64) -> Bytes {
         let mut rng = self.rng.lock();
-        // Only the two ends are random, to save time. Offsets in between show if bytes are shifted.
+        // The two ends are random. Offsets in between show if bytes are shifted.
         let mut data = vec![rng.next() as u8; bytes as usize];
         for (offset, block) in (0u32..).step_by(256).zip(data.as_chunks_mut::<256>().0) {
             block[..4].copy_from_slice(&offset.to_le_bytes());
         }
+        // Up to all of the rest is noise, so that only some of the data is compressed.
+        let noise = (rng.below(4) * bytes / 2).min(bytes) as usize;
+        rng.fill(&mut data[..noise]);
         let ends = data.len().min(24);
         rng.fill(&mut data[..ends]);
         let end = data.len() - ends;

@@ -37,13 +37,13 @@ pub fn check_disks(
     for extent in covered(goal, layouts) {
         for (number, row) in (0..).zip(&extent.metachunks) {
             let files = blobs::valid_files(extent, number, durable);
-            let expected = blobs::decode(extent.method, row.length, &files);
+            let expected = blobs::decode(extent.method, row.stored_length(), &files);
             for left in survivors(row, goal.failures, hosts) {
                 let is_left = |volume: Option<VolumeId>| volume.is_some_and(|v| left.contains(&v));
                 let files = files.iter().zip(&row.volumes);
                 let files: Vec<_> =
                     files.map(|(file, volume)| file.clone().filter(|_| is_left(*volume))).collect();
-                let decoded = blobs::decode(extent.method, row.length, &files);
+                let decoded = blobs::decode(extent.method, row.stored_length(), &files);
                 if decoded.is_none() || decoded != expected {
                     return Some(format!(
                         "{goal:?} is reported as met, but {left:?} cannot decode metachunk {number} of {extent:?}"

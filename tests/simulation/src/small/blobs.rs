@@ -4,7 +4,10 @@ use bytes::Bytes;
 use erasure::Codec;
 use model::{ChunkName, Extent, Method, VolumeId};
 use std::ops::Range;
-use stripe::{ChunkVerifier, Stripe, StripeGeometry};
+use stripe::{
+    ChunkVerifier, StoredFooter, Stripe, StripeGeometry,
+    frame::{FrameDecoder, FrameIndex},
+};
 
 /// Returns a chunk's file, if it would survive a power cut.
 pub type DurableChunkReader<'a> = &'a mut dyn FnMut(VolumeId, &ChunkName) -> Option<Bytes>;
@@ -14,7 +17,8 @@ pub fn read(extent: &Extent, durable: DurableChunkReader<'_>) -> Option<Vec<u8>>
     let mut bytes = Vec::new();
     for (number, metachunk) in (0u32..).zip(&extent.metachunks) {
         let files = valid_files(extent, number, durable);
-        bytes.extend(decode(extent.method, metachunk.length, &files)?);
+        let stored = decode(extent.method, metachunk.stored_length(), &files)?;
+        bytes.extend(decompress(frames_of(&files), stored, 0..metachunk.length)?);
     }
     Some(bytes)
 }
@@ -31,12 +35,18 @@ pub fn read_range(
     for (number, metachunk) in (0u32..).zip(&extent.metachunks) {
         let files = valid_files(extent, number, durable);
         let within = range.start.saturating_sub(offset)..range.end.saturating_sub(offset);
-        for part in geometry.range(metachunk.length, within) {
+        let frames = FrameIndex::of_row(extent.origin, number, metachunk)
+            .ok()?
+            .or_else(|| frames_of(&files));
+        let needed = frames.as_ref().map_or(within.clone(), |frames| frames.stored_range(&within));
+        let mut stored = Vec::new();
+        for part in geometry.range(metachunk.stored_length(), needed) {
             let present = fragments_of(&part.stripe, &files);
             for (position, range) in part.fragments() {
-                bytes.extend_from_slice(&fragment(extent.method, &present, position)?[range]);
+                stored.extend_from_slice(&fragment(extent.method, &present, position)?[range]);
             }
         }
+        bytes.extend(decompress(frames, stored, within)?);
         offset += metachunk.length;
     }
     Some(bytes)
@@ -50,14 +60,36 @@ pub fn read_unverified(
     durable: DurableChunkReader<'_>,
 ) -> Option<Vec<u8>> {
     let [metachunk] = &extent.metachunks[..] else { return None };
+    let frames = FrameIndex::of_row(extent.origin, 0, metachunk).ok()?;
+    let needed = frames.as_ref().map_or(range.clone(), |frames| frames.stored_range(&range));
     let mut bytes = Vec::new();
-    for part in StripeGeometry::new(extent.method).range(metachunk.length, range) {
+    for part in StripeGeometry::new(extent.method).range(metachunk.stored_length(), needed) {
         let block = part.stripe.block().start as usize;
         for (position, range) in part.fragments() {
             let name = extent.chunk_name(0, position as u8)?;
             let file = durable(metachunk.volumes[position]?, &name)?;
             bytes.extend_from_slice(file.get(block + range.start..block + range.end)?);
         }
+    }
+    decompress(frames, bytes, range)
+}
+
+/// The index in the footers of a metachunk, if it is compressed.
+fn frames_of(files: &[Option<Bytes>]) -> Option<FrameIndex> {
+    StoredFooter::parse(files.iter().flatten().next()?).ok()?.0.frames
+}
+
+/// Turns the stored bytes that a range of a metachunk needs into that range.
+pub fn decompress(
+    frames: Option<FrameIndex>,
+    stored: Vec<u8>,
+    range: Range<u64>,
+) -> Option<Vec<u8>> {
+    let Some(frames) = frames else { return Some(stored) };
+    let (mut decoder, mut bytes) = (FrameDecoder::new(frames, range), Vec::new());
+    decoder.push([stored.into()]);
+    while let Some(plain) = decoder.next(|bytes| vec![0; bytes]).ok()? {
+        bytes.extend_from_slice(&plain);
     }
     Some(bytes)
 }
@@ -78,7 +110,7 @@ pub fn valid_files(
     (0u8..).zip(&extent.metachunks[number as usize].volumes).map(valid_file).collect()
 }
 
-/// Decodes a metachunk from the files at its positions.
+/// Decodes the stored bytes of a metachunk from the files at its positions.
 pub fn decode(method: Method, length: u64, files: &[Option<Bytes>]) -> Option<Vec<u8>> {
     let (geometry, mut bytes) = (StripeGeometry::new(method), Vec::new());
     for stripe in (0..).map_while(|number| geometry.stripe(length, number)) {

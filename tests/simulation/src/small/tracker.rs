@@ -90,7 +90,8 @@ impl SmallObjectTracker {
         pending_pack.files[usize::from(position)] = Some(file);
         if pending_pack.objects.is_empty()
             && pending_pack.files.iter().flatten().count() >= method.quorum()
-            && let Some(pack) = blobs::decode(method, length, &pending_pack.files)
+            && let Some(stored) = blobs::decode(method, length, &pending_pack.files)
+            && let Some(pack) = blobs::decompress(footer.frames, stored, 0..u64::MAX)
             && let Ok(directory) = packer::format::directory(&pack)
         {
             let keys = directory

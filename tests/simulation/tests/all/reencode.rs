@@ -61,6 +61,7 @@ fn seeds_convert_versions_and_violate_no_invariant() {
         reached.extend(result.totals.into_keys());
     }
     for event in [
+        "stage Compressed",
         "stage SwappedTail",
         "stage StepRejected",
         "slow reads",
