@@ -134,7 +134,10 @@ reasons! {
     StaleWorkerStep { worker: Worker } => Conflict, Partition,
         format!("the step of worker {worker} is stale: its progress has changed");
     InvalidWorkerChange { worker: Worker, change: WorkerChange } => Invalid, Request,
-        message_of(change.check(*worker));
+        match change.check(*worker) {
+            Ok(()) => format!("a pass of worker {worker} needs `cairn cluster upgrade`"),
+            Err(error) => error.message,
+        };
     NoRecovery => Conflict, Request,
         "no recovery is in progress";
     OwnerMissing { blob: BlobId } => Internal, Request,

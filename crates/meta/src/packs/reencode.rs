@@ -37,6 +37,7 @@ pub struct ReencodeTarget {
     /// The final policy: if a goal replaces the requested one, this is the goal's.
     pub policy: Policy,
     map: Arc<ClusterMap>,
+    compresses: bool,
 }
 
 impl ReencodeTarget {
@@ -61,6 +62,7 @@ impl ReencodeTarget {
         let old_chunks_stay = old.blob != old.origin || old.blob.is_pack();
         let uses_more_space = old_chunks_stay
             || !self.has_class(old)
+            || (old.is_compressed() && !self.compresses)
             || has_more_overhead(self.policy.method, old.method);
         if uses_more_space { self.check_growth() } else { Ok(()) }
     }
@@ -167,6 +169,7 @@ impl PartitionHandle {
         let (map, goals) = self.node.registry.map_and_goals()?;
         Ok(ReencodeTarget {
             policy: Policy { small: None, ..map.policy(goals.resolve(name))?.clone() },
+            compresses: self.node.compresses(&goals),
             map,
         })
     }
@@ -359,7 +362,7 @@ impl PartitionHandle {
             && matches!(object.at.location, SmallPlace::Waiting { .. })
             && object.policy != *policy
         {
-            let ReencodeTarget { policy, map } = self.target(policy)?;
+            let ReencodeTarget { policy, map, .. } = self.target(policy)?;
             let new = map.encoding_for(&policy);
             return self.effect_on_small([object.at.location], &object.policy, new);
         }

@@ -44,19 +44,23 @@ impl Conversion {
     /// Returns whether the data was rewritten.
     async fn apply_compression(&self, extent: &Extent, kind: DataKind) -> Result<bool, Error> {
         let compresses = self.partition().compresses()?;
-        if extent.is_compressed() == compresses || kind == DataKind::Upload {
+        if extent.is_compressed() == compresses {
             return Ok(false);
         }
         let target = self.partition().target(&extent.policy)?;
-        if !target.has_class(extent) {
-            return Ok(false);
+        let has_transition = self
+            .partition()
+            .extent_source(&extent.blob)?
+            .is_some_and(|source| source.request.is_some());
+        if kind == DataKind::Upload || has_transition || !target.has_class(extent) {
+            let why = "it belongs to an open upload, or waits for another policy: run the pass again later";
+            // Whoever turns compression off relies on all data being readable without it.
+            return if compresses { Ok(false) } else { Err(Error::unavailable(why)) };
         }
-        if compresses {
-            // A link would lose the chunks that it shares, and a provider charges for reads.
-            let is_costly = kind == DataKind::Linked || target.is_remote();
-            if is_costly || !self.saves_space(extent).await? {
-                return Ok(false);
-            }
+        // A link would lose the chunks that it shares, and a provider charges for reads.
+        let is_costly = kind == DataKind::Linked || target.is_remote();
+        if compresses && (is_costly || !self.saves_space(extent).await?) {
+            return Ok(false);
         }
         match kind {
             DataKind::Packed => self.rewrite_pack(extent, &target).await,
@@ -87,14 +91,16 @@ impl Conversion {
         let mut is_rewritten = false;
         loop {
             let _permits = self.converter.limits.admit(self.partition(), &self.owner).await;
-            // A transition rewrites its version anyway.
-            let source = self.partition().extent_source(blob)?.filter(|source| {
-                source.request.is_none() && source.extent.is_compressed() != compresses
-            });
-            let Some(source) = source else { return Ok(is_rewritten) };
-            if !compresses {
-                self.partition().target(&source.extent.policy)?.check_growth()?;
+            let source = self.partition().extent_source(blob)?;
+            let Some(source) = source.filter(|source| source.extent.is_compressed() != compresses)
+            else {
+                return Ok(is_rewritten);
+            };
+            if source.request.is_some() {
+                return Err(Error::unavailable("another policy was requested for it meanwhile"));
             }
+            // The old chunks stay for the grace period, and for as long as a link shares them.
+            self.partition().target(&source.extent.policy)?.check_growth()?;
             let policy = policy_of(&source.extent);
             self.replace_last_segment(source, policy).await?;
             is_rewritten = true;

@@ -4,7 +4,7 @@
 //! is logged only once the partition is at its level, which every replica then supports.
 
 use super::{Command, PutAccessKey, PutExpiringKey, SetSite};
-use model::{Condition, Role, Timeline, Worker, level};
+use model::{Condition, Role, Timeline, level};
 
 impl Command {
     /// The lowest feature level of a partition whose log may hold the command, or 0 if the previous release knows it.
@@ -22,9 +22,6 @@ impl Command {
                 level::ADMIN_KEYS
             }
             Self::SetCompression(_) => level::COMPRESSION,
-            Self::SetWorker(set) if set.worker == Worker::Reencode && set.change.run => {
-                level::COMPRESSION
-            }
             Self::RemoveEvents { .. } => level::EVENT_BACKLOG,
             Self::FitDefaultPolicy(_) => level::CHOSEN_DEFAULT,
             Self::SyncObject(command) if command.timeline.is_some() => level::TIMELINES,

@@ -188,3 +188,12 @@ fn every_change_of_the_map_increments_the_epoch() {
     let node = Command::UpdateNode { id: NodeId(9), address: "h:1".into() };
     assert_eq!(partition.expect_error_kind(node), ErrorKind::NotFound);
 }
+
+#[test]
+fn a_pass_of_reencode_is_rejected_like_in_the_previous_release_until_the_upgrade() {
+    let change = model::WorkerChange { run: true, ..Default::default() };
+    let run = Command::SetWorker(crate::SetWorker { worker: model::Worker::Reencode, change });
+    let mut older = super::samples::partition_at(super::level::FLOOR);
+    assert_eq!(older.expect_error_kind(run.clone()), model::ErrorKind::Invalid);
+    super::samples::partition_at(super::level::COMPRESSION).apply_ok(run);
+}

@@ -384,6 +384,10 @@ fn the_samples_write_every_kind_of_record() {
             kinds.extend(partition.memory.0.keys().map(|key| key[0]));
         }
     }
+    let mut directory = samples::partition_at(level::COMPRESSION);
+    directory.apply_ok(Command::SetCompression(false));
+    assert!(crate::read::goals(&directory.memory).unwrap().compression_off);
+    kinds.extend(directory.memory.0.keys().map(|key| key[0]));
     kinds.extend(super::writers::kinds_written_by_deletions());
     kinds.extend(super::volume_status::after_rollback().memory.0.keys().map(|key| key[0]));
     kinds.extend(super::jobs::with_former_rules().memory.0.keys().map(|key| key[0]));

@@ -187,18 +187,11 @@ impl Services {
                 self.node.verify_chunk(find_volume(&map, volume)?, name, pack.origin),
             );
             checks.push(async move {
-                let mut result = verifying.await.unwrap_or_else(|_| {
+                let result = verifying.await.unwrap_or_else(|_| {
                     VerifyResult::Unknown(format!("no response within {VERIFY_TIMEOUT:?}"))
                 });
-                // The reason may name the pack's stored length.
-                if let VerifyResult::Damaged(reason) = &mut result
-                    && self.serves_user
-                    && pack.is_compressed()
-                {
-                    "it fails its checks".clone_into(reason);
-                }
                 let is_lost = matches!(result, VerifyResult::Missing | VerifyResult::Damaged(_));
-                (verified_chunk(name, result), is_lost.then_some((name, volume)))
+                (self.verified_chunk(name, result), is_lost.then_some((name, volume)))
             });
         }
         let (states, lost): (Vec<_>, Vec<_>) = join_all(checks).await.into_iter().unzip();
@@ -250,24 +243,28 @@ impl Services {
                     lost.push((name, volume));
                 }
             }
-            response.verified.push(verified_chunk(name, result));
+            response.verified.push(self.verified_chunk(name, result));
         }
         Ok(lost)
     }
-}
 
-fn verified_chunk(name: ChunkName, result: VerifyResult) -> v1::VerifiedChunk {
-    let state = match result {
-        VerifyResult::Intact => State::Whole(v1::Empty {}),
-        VerifyResult::Missing => State::Missing(v1::Empty {}),
-        VerifyResult::Damaged(reason) => State::Damaged(reason),
-        VerifyResult::Unknown(reason) => State::Unknown(reason),
-    };
-    v1::VerifiedChunk {
-        blob: name.blob.0.to_vec(),
-        metachunk: name.metachunk,
-        position: name.position.into(),
-        state: Some(state),
+    fn verified_chunk(&self, name: ChunkName, result: VerifyResult) -> v1::VerifiedChunk {
+        let state = match result {
+            VerifyResult::Intact => State::Whole(v1::Empty {}),
+            VerifyResult::Missing => State::Missing(v1::Empty {}),
+            // The reason may name the stored length of a pack, which has the objects of other accounts too.
+            VerifyResult::Damaged(_) if self.serves_user && name.blob.is_pack() => {
+                State::Damaged("it fails its checks".to_owned())
+            }
+            VerifyResult::Damaged(reason) => State::Damaged(reason),
+            VerifyResult::Unknown(reason) => State::Unknown(reason),
+        };
+        v1::VerifiedChunk {
+            blob: name.blob.0.to_vec(),
+            metachunk: name.metachunk,
+            position: name.position.into(),
+            state: Some(state),
+        }
     }
 }
 

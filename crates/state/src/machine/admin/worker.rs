@@ -12,7 +12,7 @@ use crate::{
     read,
     reason::Reason,
 };
-use model::Passes;
+use model::{Passes, Worker, level};
 
 /// Records a worker's progress. Steps are counted, so that a step that began from outdated progress is rejected.
 pub(crate) fn advance(
@@ -34,7 +34,12 @@ pub(crate) fn set(
     command: &SetWorker,
 ) -> Result<CommandResponse, ApplyError> {
     let SetWorker { worker, change } = *command;
-    change.check(worker).map_err(|_| Reason::InvalidWorkerChange { worker, change })?;
+    // Release 0.5 logs the request for a pass of this worker too, and rejects it here.
+    let is_too_early =
+        worker == Worker::Reencode && change.run && cx.partition.feature_level < level::COMPRESSION;
+    if is_too_early || change.check(worker).is_err() {
+        return Err(Reason::InvalidWorkerChange { worker, change }.into());
+    }
     let cluster = cluster::existing(cx)?;
     let mut setting = read::worker_settings(&cx.txn)?.of(worker);
     if let Some(seconds) = change.pause_seconds {
