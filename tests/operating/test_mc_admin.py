@@ -66,6 +66,7 @@ def test_a_set_up_script_runs_twice(scripts):
     assert scripts.status(("alice", "first-secret"), "GET") == 403
     assert "alice" in scripts.run("mc admin user list store")
     assert "alice" in scripts.run("mc admin user svcacct info store reader")
+    assert "no-expiry" in scripts.run(f"{shutil.which('mc')} admin user svcacct list store alice")
     assert "s3:PutObject" in scripts.run("mc admin policy info store photos")
 
     scripts.run("mc admin user disable store alice; mc admin user add store alice second-secret")

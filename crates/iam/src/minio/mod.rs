@@ -127,6 +127,11 @@ async fn respond(
     if !iam.is_root && !gateway.records_logouts().await? {
         return Err(AdminError::invalid("`mc admin` needs feature level 15: finish the upgrade"));
     }
+    if !iam.is_root && !iam.is_operator() && key.details.user.account().is_none() {
+        return Err(
+            denied("`mc admin` is not for viewers: use `cairn status` or the admin API").into()
+        );
+    }
     if !iam.is_root && !iam.is_operator() && !caller.has_policies() {
         let reason = format!(
             "no policy gives the caller rights in IAM: an operator can run `cairn iam user set {} \

@@ -73,8 +73,9 @@ pub async fn add(call: &mut AdminCall<'_>) -> AdminResult<Answer> {
     Ok(Answer::Sealed(json!({ "credentials": credentials })))
 }
 
-fn expiration(expires: Option<u64>) -> Option<String> {
-    expires.map(|seconds| timestamp(seconds.saturating_mul(1_000_000)))
+/// `mc` crashes without this field. The start of 1970 means that the key never expires.
+fn expiration(expires: Option<u64>) -> String {
+    timestamp(expires.unwrap_or(0).saturating_mul(1_000_000))
 }
 
 fn describe(key: &AccessKey) -> Value {
