@@ -86,6 +86,7 @@ def test_a_user_changes_their_own_password(store):
     assert change_password(own, "a guess").status_code == 400
     assert change_password(own, "the old one", "").status_code == 400
     assert change_password(own, "the old one", "ends with a space ").status_code == 400
+    assert "at least 8 characters" in change_password(own, "the old one", "x").text
     changed = change_password(own, "the old one")
     assert "Your password was changed" in own.get(changed.headers["location"]).text
     assert stolen.get("access").headers["location"].startswith("login")
@@ -131,7 +132,8 @@ def test_a_new_user_gets_a_chosen_password_and_no_account_by_mistake(store, brow
     assert create("default:alice").status == 303
     log_in(store, "default:alice", "a chosen one")
     assert error("default:alice") == "User default:alice already exists."
-    assert b"`cairn user set default:alice`" in store.cairn("user", "create", "default:alice", "--role", "reader", code=6)
+    refusal = store.cairn("user", "create", "default:alice", "--role", "reader", code=6)
+    assert b"`cairn user set default:alice`" in refusal
 
 
 def test_a_message_keeps_the_case_of_a_name(store):

@@ -274,6 +274,9 @@ impl UserKey {
     /// The longest key, in bytes of UTF-8.
     pub const MAX_BYTES: usize = 1024;
 
+    /// The shortest password that IAM and the console accept, as in AWS's default password policy.
+    pub const MIN_CHARACTERS: usize = 8;
+
     /// Generates a key of 256 random bits.
     pub fn generate(random: [u8; 32]) -> Self {
         let digits: String = random.iter().map(|byte| format!("{byte:02x}")).collect();

@@ -147,8 +147,7 @@ const ON_CALLER: &[Action] = &[
     IamListServiceSpecificCredentials,
 ];
 
-/// The shortest password, as in AWS's default password policy.
-const MIN_PASSWORD_CHARACTERS: usize = 8;
+const MIN_PASSWORD_CHARACTERS: usize = UserKey::MIN_CHARACTERS;
 
 /// The kind of an action's target, if Cairn serves the action.
 fn target_kind(action: Action) -> Option<IdentityKind> {

@@ -99,5 +99,9 @@ pub fn chosen(request: &UserRequest) -> Result<Option<String>> {
     }
     let Some(password) = request.optional::<UserKey>("password")? else { return Ok(None) };
     password.check_new().at("password")?;
+    if text.chars().count() < UserKey::MIN_CHARACTERS {
+        let why = format!("a password must have at least {} characters", UserKey::MIN_CHARACTERS);
+        return Err(ConsoleError::invalid(why).at("password"));
+    }
     Ok(Some(password.reveal().to_owned()))
 }
