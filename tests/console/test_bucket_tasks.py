@@ -12,12 +12,6 @@ def call(key, operation, status, **fields):
     return json.loads(answer.body)
 
 
-def test_versioning_is_refused_beside_a_swift_archive(store, main, bucket):
-    main.swift.post_container(bucket, {"X-Versions-Location": main.bucket()})
-    refusal = store.cairn("bucket", "set", "-a", "main", bucket, "--versioning", "unlimited", code=2)
-    assert b"legacy versioning" in refusal
-
-
 def test_only_the_command_line_advises_commands(store, main, bucket):
     key = User(store, "operator").with_new_key("--admin")
     named, missing = {"account": "main", "bucket": bucket}, unique("account")

@@ -263,7 +263,6 @@ async fn update_container(
     let mut task = UpdateBucket::of(&bucket.account, &bucket.name);
     match request.text("do") {
         "versions" => {
-            // The task checks this too, but only after the question.
             check_no_archive(bucket)?;
             let chosen = versioning_options(bucket)
                 .into_iter()

@@ -7,7 +7,7 @@ use super::{
 use crate::{failure::AdvisedError, usage};
 use model::{
     AccountName, BucketUsage, Container, ContainerLock, ContainerName, ErrorKind, ListedName,
-    PolicyName, Properties, Quota, Right, Versioning, text::shell_word,
+    PolicyName, Properties, Quota, Versioning, text::shell_word,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -268,16 +268,14 @@ impl UpdateBucket {
                 advice: format!("to remove it, run `cairn bucket unset {arguments} --quota`"),
             }));
         }
-        let thaws = self.frozen == Some(false);
-        let sets_versioning = self.versioning.is_some() && cx.may(Right::Read);
-        if !thaws && !sets_versioning {
+        if self.frozen != Some(false) {
             return Ok(());
         }
         // A user who may not see the bucket may still change it.
-        let Ok((stored, role)) = cx.client.show_container_with_role(account, bucket).await else {
+        let Ok((_, role)) = cx.client.show_container_with_role(account, bucket).await else {
             return Ok(());
         };
-        if thaws && role.fenced {
+        if role.fenced {
             return Err(anyhow::Error::new(AdvisedError {
                 kind: ErrorKind::Conflict,
                 message: format!(
@@ -285,9 +283,6 @@ impl UpdateBucket {
                 ),
                 advice: format!("write there, or run `cairn replication unfence {arguments}`"),
             }));
-        }
-        if sets_versioning {
-            gateway::check_no_archive(&stored).map_err(|error| usage!("{}", error.reason()))?;
         }
         Ok(())
     }
