@@ -55,6 +55,7 @@ def test_stored_data_follows_the_switch_after_a_pass(store):
     assert store.json("cluster", "set", "--compression", "off") == {"compression": False, "changed": True}
     etag = user.s3.put_object(Bucket=bucket, Key="log", Body=TEXT)["ETag"]
     assert saved(store) == 0
+    assert b"off for new data" in store.cairn("status")
     store.cairn("cluster", "set", "--compression", "on")
     assert b"1 rewritten" in store.cairn("worker", "run", "reencode", "--wait", "1m")
     assert saved(store) > len(TEXT) / 2

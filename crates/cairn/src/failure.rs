@@ -144,8 +144,9 @@ fn message_of(cause: &(dyn std::error::Error + 'static)) -> String {
         return cause.to_string();
     }
     format!(
-        "{}; check the credentials file. If its password was changed, or a restore went back to \
-         before its user existed, create another user with `cairn user create USER --role ROLE \
+        "{}; check the credentials file. If its password was changed, put the new one into its \
+         field `key`. If that is lost, or a restore went back to before its user existed, \
+         create another user with `cairn user create USER --role ROLE \
          --secret-file SECRET_FILE --meta HOST:PORT --out FILE`",
         model::rejection::wrong_password()
     )

@@ -3,15 +3,6 @@
 use crate::{Finding, GatewayWorker, Survey, WorkerHealth};
 use model::Worker;
 
-/// The warning of `cairn cluster health`, if there is cause for one.
-pub(crate) fn warning(report: &GatewayWorker) -> Option<Finding> {
-    Some(Finding::GatewayWorkerFailing {
-        worker: report.worker,
-        gateway: report.gateway.clone(),
-        why: report.trouble.clone()?,
-    })
-}
-
 impl Survey {
     /// The health of a worker over all gateways.
     pub(crate) fn gateway_worker(&self, id: Worker, reports: &[GatewayWorker]) -> WorkerHealth {

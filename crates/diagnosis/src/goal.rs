@@ -55,6 +55,11 @@ impl Survey {
         newest.cloned().unwrap_or_default()
     }
 
+    /// Whether an operator has turned compression off.
+    pub fn is_compression_off(&self) -> bool {
+        self.partitions.values().any(|report| report.goals.compression_off)
+    }
+
     /// The bytes of objects that compression saves, before redundancy, as of the last census.
     pub fn saved_by_compression(&self) -> u64 {
         self.stored().map(|data| data.saved_bytes).sum()

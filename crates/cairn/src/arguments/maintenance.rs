@@ -66,7 +66,7 @@ A pass of reencode compresses the data that is stored already, or decompresses i
 
 Example: cairn worker run comparison --wait 1h")]
     Run {
-        /// Worker: backup, census (redundancy scan), comparison (garbage collection) or scrub
+        /// Worker: backup, census (redundancy scan), comparison (garbage collection), reencode or scrub
         worker: Worker,
         /// Wait up to this long for the pass to finish; fail on timeout
         #[arg(long, value_name = "TIME")]

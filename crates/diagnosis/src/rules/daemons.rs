@@ -1,7 +1,7 @@
 //! The findings that follow from what daemons report about themselves, in [`NodeStatus`].
 
 use crate::{
-    Finding, NodeStatus, ShareStatus, VaultStatus, gateway_workers, link_warnings,
+    Finding, GatewayWorker, NodeStatus, ShareStatus, VaultStatus, link_warnings,
     links::{faulty_links, host_name},
 };
 use model::{ClusterMap, Liveness, Volume, report::SlowSyncs};
@@ -72,7 +72,7 @@ pub(crate) fn service_findings(map: &ClusterMap, nodes: &[NodeStatus]) -> Vec<Fi
     // A gateway reports to several nodes.
     let workers = nodes.iter().flat_map(|it| &it.gateway_workers).filter(|it| it.trouble.is_some());
     let workers = BTreeMap::from_iter(workers.map(|it| ((&it.gateway, it.worker.name()), it)));
-    findings.extend(workers.into_values().filter_map(gateway_workers::warning));
+    findings.extend(workers.into_values().filter_map(failing_worker));
     let vaults =
         nodes.iter().flat_map(|it| &it.vaults).map(|it| ((&it.vault, &it.gateway), it.clone()));
     for status in BTreeMap::from_iter(vaults).into_values() {
@@ -121,4 +121,12 @@ fn former_member(map: &ClusterMap, address: String) -> Option<Finding> {
     let volumes = Vec::from_iter(here.filter(is_up).map(|volume| volume.id));
     let has_stopped = has_successor || (has_volumes && volumes.is_empty());
     (!has_stopped).then_some(Finding::FormerMember { address, volumes })
+}
+
+fn failing_worker(report: &GatewayWorker) -> Option<Finding> {
+    Some(Finding::GatewayWorkerFailing {
+        worker: report.worker,
+        gateway: report.gateway.clone(),
+        why: report.trouble.clone()?,
+    })
 }

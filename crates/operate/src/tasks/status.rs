@@ -46,6 +46,8 @@ pub struct StoreStatus {
     pub stored: Option<Stored>,
     /// The bytes of objects that compression saves, before redundancy.
     pub saved_by_compression: u64,
+    /// Whether an operator has turned compression off.
+    pub compression_off: bool,
     /// When the metadata was last backed up, in microseconds since 1970.
     pub backed_up: Option<u64>,
     /// Empty if the state is `healthy`.
@@ -91,6 +93,7 @@ impl Task for GetStatus {
             free: brief.free,
             stored: stored(&cx.client).await,
             saved_by_compression: survey.saved_by_compression(),
+            compression_off: survey.is_compression_off(),
             backed_up: survey.worker(Worker::Backup).proof,
             is_from_last_scan: !collected.has_new_census || !report.health.counted,
             verdict: report.advice.verdict,

@@ -84,11 +84,10 @@ impl StatusView {
         text.extend(store.brief.notices.iter().chain(&store.problems).map(note_lines));
         text.extend(store.brief.repairs.as_ref().map(note_lines));
         text.extend(store.stored.as_ref().map(stored_line));
-        if store.saved_by_compression > 0 {
-            text += &line(
-                "saved",
-                &format!("{} by compression", format_bytes(store.saved_by_compression)),
-            );
+        if store.saved_by_compression > 0 || store.compression_off {
+            let saved = format_bytes(store.saved_by_compression);
+            let setting = if store.compression_off { ", which is off for new data" } else { "" };
+            text += &line("saved", &format!("{saved} by compression{setting}"));
         }
         let (free, capacity) = (format_bytes(store.free), format_bytes(store.capacity));
         let disks = format_count(store.disks as u64, "disk");
