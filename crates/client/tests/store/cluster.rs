@@ -101,6 +101,11 @@ impl StoreFixture {
         self.client.cluster().set_worker(model::Worker::Repair, change).await.unwrap();
     }
 
+    /// For a test that looks for the data itself, or calls as a release without compression does.
+    pub async fn stop_compressing(&self) {
+        self.client.cluster().set_compression(false).await.unwrap();
+    }
+
     /// Creates a user, and returns a client for it. `account_name` is ignored for roles that belong to no account.
     pub async fn create_user(&self, name: &str, role: Role, account_name: &str) -> Client {
         let name =

@@ -76,6 +76,7 @@ async fn flush_continues_past_locked_versions() {
 #[tokio::test]
 async fn no_committed_chunk_is_released_to_its_uploader() {
     let cluster = StoreFixture::start().await;
+    cluster.stop_compressing().await;
     let stones = stones(&cluster.client);
     stones.create_container().await.unwrap();
     stones.put_object(&object("o"), test_data(200_000)).await.unwrap();

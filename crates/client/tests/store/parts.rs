@@ -16,6 +16,7 @@ fn remove_chunk(cluster: &StoreFixture, chunk: &LocatedChunk) {
 #[tokio::test]
 async fn ranges_cross_the_boundaries_of_parts() {
     let cluster = StoreFixture::start().await;
+    cluster.stop_compressing().await;
     let (stones, o) = (stones(&cluster.client), object("o"));
     let data = UploadFixture::new(&cluster.client, "o", "BY_SIZE")
         .await

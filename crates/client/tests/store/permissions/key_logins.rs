@@ -220,6 +220,7 @@ impl Connect for Recorder {
 #[tokio::test]
 async fn nothing_crosses_the_network_in_clear() {
     let cluster = start().await;
+    cluster.stop_compressing().await;
     let with_password =
         Client::builder().seed(&cluster.address).user(user(), PASSWORD.parse().unwrap());
     for login in [builder(&cluster, "APPKEY", SECRET), with_password] {

@@ -189,7 +189,7 @@ fn recoveries_and_unclaimed_blobs_round_trip() {
         account: "acme".into(),
         container: "photos".into(),
         object: "cat".into(),
-        compression: None,
+        compression: Some(v1::Compression { stored: 2, index: vec![4] }),
     };
     round_trip::<Remains, _>(v1::list_unclaimed_response::Blob {
         label: Some(label),

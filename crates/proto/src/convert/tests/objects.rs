@@ -68,7 +68,7 @@ fn metachunk() -> v1::Metachunk {
         write: 106,
         volumes: vec![107, 0, 108],
         rewritten: vec![v1::metachunk::Rewritten { position: 2, write: 109 }],
-        compression: None,
+        compression: Some(v1::Compression { stored: 104, index: vec![103] }),
     }
 }
 
@@ -77,7 +77,7 @@ pub(super) fn extent() -> v1::Extent {
         blob: vec![110; 16],
         origin: vec![111; 16],
         policy: "NARROW".into(),
-        chunk_method: method(2, 1),
+        chunk_method: format!("zstd+{}", method(2, 1)),
         chunk_blocks: 112,
         metachunks: vec![metachunk()],
     }
