@@ -3,6 +3,7 @@
 import contextlib
 import re
 import shutil
+import time
 from pathlib import Path
 
 import hashes
@@ -20,6 +21,9 @@ USER, KEY = f"{ACCOUNT}:admin", "the key of the load"
 
 # A check of the chunk servers and gateways takes seven seconds.
 UPGRADE_BRIEFLY = "cluster upgrade --timeout 10s"
+
+# A node remembers the call of an older daemon for seven seconds. Only the new command line waits them out.
+LAST_CALL_SECONDS = 8
 
 
 class MixedCluster(Cluster):
@@ -99,6 +103,8 @@ class MixedCluster(Cluster):
         [line] = re.findall(r'.*public_key = "\w+"', pin)
         with open(self.root.credentials, "a") as file:
             file.write(f"\n{line}\n")
+        if by is self.old:
+            time.sleep(LAST_CALL_SECONDS)
         levels: dict[str, int] = by.cli("cluster", "upgrade")
         refused = self.plain.run("cluster", "status")
         expect(refused.returncode and b"requires TLS" in refused.stderr, f"a plain caller gets {refused}")
