@@ -73,8 +73,8 @@ fn field_values(field: &FieldDescriptor) -> TokenStream {
     if let Some(oneof) = field.containing_oneof().filter(|oneof| !oneof.is_synthetic()) {
         let module = module_path(field.parent_message());
         let member = format_ident!("{}", oneof.name());
-        let [oneof, variant] =
-            [oneof.name(), field.name()].map(|name| format_ident!("{}", name.to_upper_camel_case()));
+        let [oneof, variant] = [oneof.name(), field.name()]
+            .map(|name| format_ident!("{}", name.to_upper_camel_case()));
         return quote!(match &message.#member {
             Some(crate::v1::#module::#oneof::#variant(value)) => Some(value),
             _ => None,

@@ -52,7 +52,9 @@ fn client_line(method: &MethodDescriptor) -> Option<TokenStream> {
         _ => rust_type(&method.output()),
     };
     let level = options.value("since_level").as_u32().filter(|level| *level > 0).into_iter();
-    Some(quote!(#route #effect #module::#client::#name(#request) as #message -> #response #(, #level)*))
+    Some(
+        quote!(#route #effect #module::#client::#name(#request) as #message -> #response #(, #level)*),
+    )
 }
 
 /// Whether a call may have changed something, although it got no response.

@@ -108,6 +108,9 @@ fn the_generated_code_is_current() {
         let path = file.unwrap().path();
         let committed = Path::new(CRATES).join(path.strip_prefix(fresh.path()).unwrap());
         let is_current = fs::read(&path).unwrap() == fs::read(&committed).unwrap();
-        assert!(is_current, "{committed:?} is out of date: run `cargo run` in crates/proto/generator");
+        assert!(
+            is_current,
+            "{committed:?} is out of date: run `cargo run` in crates/proto/generator"
+        );
     }
 }

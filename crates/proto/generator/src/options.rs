@@ -2,7 +2,9 @@
 
 use heck::{ToSnakeCase, ToUpperCamelCase};
 use proc_macro2::{Ident, TokenStream};
-use protox::prost_reflect::{DynamicMessage, ExtensionDescriptor, MessageDescriptor, ReflectMessage, Value};
+use protox::prost_reflect::{
+    DynamicMessage, ExtensionDescriptor, MessageDescriptor, ReflectMessage, Value,
+};
 use quote::{format_ident, quote};
 
 /// The options of a method, a message or a field.

@@ -13,9 +13,9 @@ pub fn generate(pool: &DescriptorPool) -> (TokenStream, TokenStream) {
         let Some(name) = options.code("model") else { continue };
         let docs = docs(&message.parent_file(), message.path());
         let derives = options.code("derive");
-        let schema = options.flag("schema").then(|| {
-            quote!(#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))])
-        });
+        let schema = options
+            .flag("schema")
+            .then(|| quote!(#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]));
         let definitions = message.fields().map(|field| definition(&field));
         structs.extend(quote! {
             #docs
