@@ -99,6 +99,9 @@ pub struct GoalPlan {
     pub voters: usize,
     /// The epoch of the cluster map for which the plan is valid.
     pub epoch: u64,
+    /// Whether the present goal would leave some of the weakened data stronger.
+    #[serde(skip)]
+    weakens_further: bool,
     #[serde(skip)]
     request: GoalRequest,
 }
@@ -116,9 +119,9 @@ impl GoalPlan {
         flags
     }
 
-    /// Whether the plan lowers the present goal, or the redundancy of stored data.
+    /// Whether the plan lowers the present goal, or the redundancy of stored data further than that goal does.
     pub fn weakens(&self) -> bool {
-        self.weakened_bytes > 0
+        self.weakens_further
             || self.previous.is_some_and(|previous| !implies(self.failures, previous))
     }
 }
@@ -190,6 +193,19 @@ impl Survey {
         let kept_bytes = |data: &StoredData| {
             if self.is_weakened(data, Encoding { method, class }) { data.locked_bytes } else { 0 }
         };
+        // The operator has agreed already to what the present goal has yet to rewrite.
+        let is_no_weaker = base.method.parity() <= method.parity()
+            && fatal_hosts.is_none_or(|hosts| {
+                hardware.assess(Failures { hosts, disks: 0 }, base.method).is_none()
+            });
+        let is_agreed = |data: &StoredData| {
+            let present = goals.covering(&goal.policy);
+            is_no_weaker
+                && data.method != Some(base.method)
+                && present.is_some_and(|present| present.covers(&data.policy))
+        };
+        let weakens_further =
+            weakened.clone().any(|data| data.bytes > kept_bytes(data) && !is_agreed(data));
         let locks_block_drain =
             encoded.clone().any(|data| kept_bytes(data) > 0 && self.needs_volumes(data, &leaving));
         let lowest = |a: [i32; 3], b: [i32; 3]| [0, 1, 2].map(|hosts| a[hosts].min(b[hosts]));
@@ -236,6 +252,7 @@ impl Survey {
             epoch: self.map.epoch,
             policy: goal.policy.clone(),
             replaces: goal.replaces.clone(),
+            weakens_further,
             request: request.clone(),
         })
     }

@@ -113,6 +113,16 @@ fn plan_has_the_code_the_space_and_the_work() {
 }
 
 #[test]
+fn a_plan_needs_no_second_consent_for_what_the_present_goal_has_yet_to_rewrite() {
+    assert!(plan(&cluster(1, 3), 0, 1).unwrap().weakens());
+    let mut survey = with_goal(cluster(1, 3), 0, 1);
+    data_of(report_of(&mut survey)).method = Some(Method::Copies { copies: 3 });
+    let again = plan(&survey, 0, 1).unwrap();
+    assert!(again.weakened_bytes > 0 && !again.weakens());
+    assert!(plan(&survey, 0, 0).unwrap().weakens());
+}
+
+#[test]
 fn plan_says_why_it_replaces_a_code_that_survives_the_failures() {
     let mut survey = cluster(1, 6);
     map_of(&mut survey).default_policy = "EC42".parse().unwrap();
