@@ -26,7 +26,8 @@ pub async fn run(command: IamCommand, output: Output) -> anyhow::Result<Exit> {
     }
     let client = &session::open_for_users(&command.connection)?.client;
     let before = LocalChanges::read(client).await;
-    match command.action {
+    let is_change = is_change(&command.action);
+    let result = match command.action {
         IamAction::Policy(action) => match action {
             NamedPolicyAction::Put { policy, file } => {
                 policies::put(client, policy, file, output).await
@@ -65,9 +66,32 @@ pub async fn run(command: IamCommand, output: Output) -> anyhow::Result<Exit> {
             client.iam().revoke_sessions(&name).await?;
             view::report("revoked", "the sessions of ", &name, output)
         }
-    }?;
+    };
+    result.map_err(|error| if is_change { advise_tenant(error, client) } else { error })?;
     before.warn(client, output).await;
     Ok(Exit::Ok)
+}
+
+fn is_change(action: &IamAction) -> bool {
+    !matches!(
+        action,
+        IamAction::Policy(NamedPolicyAction::List(_) | NamedPolicyAction::Show(_))
+            | IamAction::Group(GroupAction::List(_) | GroupAction::Show(_))
+            | IamAction::Role(RoleAction::List(_) | RoleAction::Show(_))
+            | IamAction::User(UserRightsAction::Show(_))
+    )
+}
+
+/// Tells a user of an account, whom no policy can allow these changes here, where a policy can.
+fn advise_tenant(error: anyhow::Error, client: &Client) -> anyhow::Error {
+    let is_tenant = client.logged_in_user().is_some_and(|user| user.name.account().is_some());
+    if !is_tenant || !matches!(error.downcast_ref(), Some(client::Error::Denied(_))) {
+        return error;
+    }
+    error.context(
+        "only operators change identities with the command line; if your policies allow the \
+         change, make it in the console or with `aws iam`",
+    )
 }
 
 async fn delete(

@@ -13,6 +13,7 @@ use model::{
     Identity, IdentityKind, IdentityName,
     iam::{BUILT_IN_POLICIES, built_in_policy},
 };
+use operate::view::Facts;
 use operator::ClientExt;
 use s3::access::arn;
 use serde_json::{Value, json};
@@ -63,21 +64,21 @@ pub async fn show(
         }
         None => lookup::identity(client, &name).await?,
     };
-    let (mut json, mut fields) = (to_json(&identity), fields(&identity));
+    let (mut json, mut facts) = (to_json(&identity), facts(&identity));
     if matches!(kind, IdentityKind::Group | IdentityKind::Policy) {
         let holders = client.iam().holders(&name).await?;
         let label = if kind == IdentityKind::Group { "members" } else { "holders" };
         json[label] = holders.iter().map(name_json).collect();
-        fields.push((label, joined(holders.iter().map(|name| format!("{} {name}", name.kind)))));
+        facts.add_name(label, &joined(holders.iter().map(|name| format!("{} {name}", name.kind))));
     }
     let document = identity.document().or(identity.trust_policy.as_deref()).unwrap_or_default();
-    Ok(output.show(&json, |_| format!("{kind} {name}\n{}{document}", lines(&fields)))?)
+    Ok(output.show(&json, |_| format!("{kind} {name}\n{}{document}", facts.render()))?)
 }
 
 /// Reports a created or changed identity.
 pub fn written(identity: &Identity, is_new: bool, output: Output) -> Result<()> {
     let (verb, name) = (if is_new { "created" } else { "changed" }, &identity.name);
-    let text = format!("{verb} {} {name}\n{}", name.kind, lines(&fields(identity)));
+    let text = format!("{verb} {} {name}\n{}", name.kind, facts(identity).render());
     Ok(output.show(&to_json(identity), |_| text)?)
 }
 
@@ -127,29 +128,24 @@ fn to_json(identity: &Identity) -> Value {
     json
 }
 
-fn fields(identity: &Identity) -> Vec<(&'static str, String)> {
+fn facts(identity: &Identity) -> Facts {
     let inline = identity.inline_policies.keys().map(|name| format!("{name} (inline)"));
-    let mut fields = vec![
-        ("ARN", arn_of(identity)),
-        ("groups", joined(identity.groups.iter().cloned())),
-        ("policies", joined(identity.policies.iter().cloned().chain(inline))),
-    ];
-    fields.extend(identity.base_role.map(|role| ("base role", role.to_string())));
-    fields.extend(identity.max_session_seconds.map(|max| ("sessions", format!("up to {max} s"))));
+    let mut facts = Facts::default();
+    facts
+        .add_name("ARN", &arn_of(identity))
+        .add_name("groups", &joined(identity.groups.iter().cloned()))
+        .add_name("policies", &joined(identity.policies.iter().cloned().chain(inline)))
+        .add("base role", identity.base_role.map(|role| role.to_string()))
+        .add("sessions", identity.max_session_seconds.map(|max| format!("up to {max} s")));
     if !identity.limits.is_empty() {
-        fields.push(("limits", limits_text(&identity.limits)));
+        facts.add("limits", limits_text(&identity.limits));
     }
     for (key, limits) in &identity.key_limits {
-        fields.push(("limits", format!("{} for the key {key}", limits_text(limits))));
+        facts.add("limits", format!("{} for the key {key}", limits_text(limits)));
     }
-    fields
+    facts
 }
 
 fn joined(items: impl Iterator<Item = String>) -> String {
     Vec::from_iter(items).join(", ")
-}
-
-fn lines(fields: &[(&str, String)]) -> String {
-    let present = fields.iter().filter(|(_, value)| !value.is_empty());
-    present.map(|(label, value)| format!("{label:<9}  {value}\n")).collect()
 }
