@@ -195,6 +195,40 @@ def test_an_operator_freezes_and_thaws_a_bucket(store, browser, main, bucket):
         assert store.json("bucket", "show", "-a", "main", bucket)["frozen"] == frozen
 
 
+def test_an_operator_sees_the_keys_of_all_users(store, browser, main):
+    page = browser.get("keys").text
+    assert main.access_key in page and main.secret_key not in page and 'href="user?user=main' in page
+    assert main.access_key not in browser.get(f"keys?from={main.access_key}0").text
+    assert log_in(store, main.name, main.password).get("keys").status_code == 403
+
+
+def test_a_purge_asks_first_and_a_snapshot_keeps_the_versions(store, main, bucket):
+    browser, page = log_in(store, main.name, main.password), f"maintenance?account=main&container={bucket}"
+
+    def versions(name):
+        return len(main.s3.list_object_versions(Bucket=name)["Versions"])
+
+    def result(fields, page=page):
+        answer = browser.post(page, fields)
+        assert answer.status_code == 303, answer.text
+        return browser.get(answer.headers["location"]).text
+
+    main.s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    for body in b"1", b"2", b"3":
+        main.s3.put_object(Bucket=bucket, Key="k", Body=body)
+    assert f"{bucket}-copy</bdi></a> is complete" in result({"do": "snapshot", "to": f"{bucket}-copy"})
+
+    question = browser.post(page, {"do": "purge", "keep": "1"})
+    assert "keeps its newest 1 version" in question.text and versions(bucket) == 3
+    assert "Removed 2 versions." in result(hidden_fields(question), f"{page}&sure=yes")
+    assert (versions(bucket), versions(f"{bucket}-copy")) == (1, 3)
+
+    assert "counted again" in result({"do": "refresh"})
+    before = store.json("bucket", "show", "-a", "main", bucket)["modified"]
+    assert "marked as modified" in result({"do": "touch"})
+    assert store.json("bucket", "show", "-a", "main", bucket)["modified"] > before
+
+
 def test_a_property_of_a_bucket_is_set_and_removed(store, browser, bucket):
     page = f"settings?account=main&container={bucket}"
     for value in "ada", "":

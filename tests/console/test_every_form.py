@@ -21,6 +21,7 @@ PASSWORD_FIELDS = ("current", "password", "password_again")
 NO_ACTION, NO_BUCKET = {"do": "nothing"}, {"container": "missing"}
 
 SETTINGS, FOLDER, OBJECT = "settings?container=films", "folder?container=films", "object?container=films&name=o"
+MAINTENANCE = "maintenance?container=films"
 KEY, NEW_KEY = "key?user=default:ann&id=KEY_ID", "key?user=default:ann"
 GROUP, USER = "identity?kind=group&name=staff", "user?user=default:ann"
 
@@ -63,6 +64,14 @@ FORMS = {
         [Refusal("access", "Create the user", {"user": ODD, "role": "reader"}, "user"),
          Refusal("access", "Create the user", {"user": "misspelt:ann"}, "user", 404),
          Refusal("access", "Create the user", {"user": "default:ann"}, "user", 409)],
+    ],
+    "maintenance.html": [
+        [Refusal(MAINTENANCE, "Take the snapshot", {"to": "Not_A_Name"}, "to"),
+         Refusal(MAINTENANCE, "Take the snapshot", {"to": "music"}, "to", 409),
+         Refusal(MAINTENANCE, "Take the snapshot", {"to": "copy", "to_account": "misspelt"}, "to_account", 404),
+         Refusal(MAINTENANCE, "Delete an interrupted snapshot", {"to": "missing"}, "to", 404)],
+        [Refusal(MAINTENANCE, "Purge…", {"keep": "-1"}, "keep"), Refusal(MAINTENANCE, "Purge…", {"days": "0"}, "days")],
+        Refusal(MAINTENANCE, "Count again", status=404, forged=NO_BUCKET),
     ],
     "access/bucket_key.html": [[
         Refusal("bucket-key", "Create the key", {"container": "films", "rights": "write", "days": "0"}, "days"),

@@ -96,7 +96,8 @@ DENY_ALL = json.dumps({"Version": "2012-10-17", "Statement": [{"Effect": "Deny",
 
 # A viewer's console has only the tabs Health, Activity and Space.
 NO_TAB = {"console": VIEWERS}
-# A command writes an identity with `cairn:PutIdentity` or `cairn:DeleteIdentity`, which no Allow grants.
+# A command writes an identity with `cairn:PutIdentity` or `cairn:DeleteIdentity`, which no Allow grants: that is
+# the recorded decision, and `crates/operate/DECISIONS.md` has the reason.
 OPERATORS_COMMAND = {"command": TENANTS}
 
 OPERATIONS = {
@@ -220,6 +221,16 @@ OPERATIONS = {
         "cairn:SetQuota", ADMINS, given=BUCKET, is_done=lambda state, n: state.buckets[n]["quota_bytes"] == 5000,
         api=("UpdateBucket", named_bucket(quota=5000)), command="bucket set -a default $n --quota 5000",
         console=f"POST settings?{IN_BUCKET}&do=quota&quota=5000B"),
+    "purge a bucket": Operation(
+        "s3:DeleteObjectVersion s3:DeleteObject", WRITERS, TENANTS, given=BUCKET,
+        command="bucket purge -a default $n --keep 1", console=f"POST maintenance?{IN_BUCKET}&do=purge&keep=1&sure=yes"),
+    "count a bucket again": Operation(
+        "cairn:RefreshContainer", WRITERS, given=BUCKET,
+        command="bucket refresh -a default $n", console=f"POST maintenance?{IN_BUCKET}&do=refresh"),
+    "take a snapshot": Operation(
+        "s3:CreateBucket s3:GetObject cairn:SetFrozen", WRITERS, given=BUCKET,
+        is_done=lambda state, n: f"{n}-copy" in state.buckets,
+        command="bucket snapshot -a default $n $n-copy", console=f"POST maintenance?{IN_BUCKET}&do=snapshot&to=$n-copy"),
     "delete a bucket": Operation(
         "s3:DeleteBucket", WRITERS, TENANTS, given=BUCKET, is_done=lambda state, n: n not in state.buckets,
         api=("DeleteBucket", named_bucket()), command="bucket delete -a default $n",

@@ -2,8 +2,8 @@
 
 use crate::{
     pages::{
-        access, activity, bulk, cluster, files, folder, health, host, iam, login, object,
-        redundancy, rewind, settings, share, sign_on, space, user, volume, volumes, work,
+        access, activity, bulk, cluster, files, folder, health, host, iam, login, maintenance,
+        object, redundancy, rewind, settings, share, sign_on, space, user, volume, volumes, work,
     },
     reply::HandlerResult,
     request::{ConsoleRequest, UserRequest},
@@ -65,6 +65,8 @@ routes! {
     POST "copy" User bulk::copy::copy,
     GET "settings" User settings::show,
     POST "settings" User settings::change,
+    GET "maintenance" User maintenance::show,
+    POST "maintenance" User maintenance::run,
     GET "rewind" User rewind::show,
     POST "rewind" User rewind::run,
 
@@ -98,6 +100,7 @@ routes! {
     POST "policy" User cluster::set_policy,
 
     GET "access" User access::show,
+    GET "keys" User access::all_keys::show,
     GET "key" User access::key_options::show,
     POST "key" User access::change_key,
     GET "bucket-key" User access::bucket_key::show,

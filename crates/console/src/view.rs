@@ -162,6 +162,7 @@ fn target_link(target: &Target) -> String {
     match target {
         Target::Volume(id) => volume_link("volume", *id),
         Target::Host(host) => link("host", &[("host", host)]),
+        Target::User(user) => link("user", &[("user", user)]),
         Target::Bucket { account, bucket } => {
             link("folder", &[("account", account), ("container", bucket)])
         }

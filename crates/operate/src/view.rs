@@ -176,6 +176,7 @@ pub enum Content {
 pub enum Target {
     Volume(VolumeId),
     Host(String),
+    User(String),
     Bucket {
         account: String,
         bucket: String,

@@ -1,5 +1,6 @@
 //! Users and access keys. Operators see all users; every user sees their own keys.
 
+pub mod all_keys;
 pub mod bucket_key;
 pub mod key_options;
 pub mod password;

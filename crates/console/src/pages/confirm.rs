@@ -44,12 +44,17 @@ pub fn is_confirmed(request: &UserRequest) -> bool {
     request.query.has("sure")
 }
 
-/// Renders the question, with a form that repeats the request.
-pub fn ask(request: &UserRequest, folder: &Folder, question: Question) -> HandlerResult {
+/// Renders the question, with a form that repeats the request to `page`.
+pub fn ask(
+    request: &UserRequest,
+    folder: &Folder,
+    page: &str,
+    question: Question,
+) -> HandlerResult {
     let page = ConfirmPage {
         crumbs: crumbs(folder.breadcrumbs()),
-        action: folder.link("settings", &[("sure", "yes")]),
-        back: folder.link("settings", &[("show", request.text("show"))]),
+        action: folder.link(page, &[("sure", "yes")]),
+        back: folder.link(page, &[("show", request.text("show"))]),
         fields: request.query.pairs().filter(|(field, _)| !IN_URL.contains(field)).collect(),
         question,
     };

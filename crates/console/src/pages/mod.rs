@@ -14,6 +14,7 @@ pub mod health;
 pub mod host;
 pub mod iam;
 pub mod login;
+pub mod maintenance;
 pub mod object;
 pub mod redundancy;
 pub mod replication;

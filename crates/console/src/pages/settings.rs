@@ -248,7 +248,7 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
     };
     request.gateway.invalidate_container(&folder.account, &folder.container);
     if let Some(question) = result? {
-        return confirm::ask(request, &folder, question);
+        return confirm::ask(request, &folder, "settings", question);
     }
     // Without a list of rules, the page of the form would look as it did before.
     let has_list = kind.and_then(|kind| kind.form).is_some_and(|form| form.is_list);
@@ -371,7 +371,7 @@ fn parse_quota(text: &str) -> Result<u64> {
 }
 
 /// Parses an age. The default unit is days.
-fn parse_days(text: &str) -> Result<NonZeroU32> {
+pub fn parse_days(text: &str) -> Result<NonZeroU32> {
     let has_unit = text.trim().ends_with(char::is_alphabetic);
     let seconds =
         units::duration(&if has_unit { text.to_owned() } else { format!("{text}d") })?.as_secs();

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{
     usage,
-    view::{Facts, Table, Value},
+    view::{Facts, Table, Target, Value},
 };
 use model::{AccessKey, AccessKeyId, AccountName, ContainerName, SecretKey, UserName};
 use s3::access::{BucketAccess, Policy};
@@ -69,7 +69,7 @@ impl KeyView {
         };
         [
             Value::name(&self.access_key),
-            Value::name(&self.user),
+            Value::name(&self.user).with_target(Target::User(self.user.to_string())),
             Value::from(state).alert_if(self.expired || !self.enabled),
             policy,
             Value::time(self.created),

@@ -10,6 +10,7 @@ pub mod bucket_key;
 pub mod buckets;
 pub mod changes;
 pub mod keys;
+pub mod maintenance;
 pub mod policies;
 pub mod replication;
 pub mod rewind;

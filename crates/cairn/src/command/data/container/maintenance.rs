@@ -2,19 +2,20 @@
 
 use crate::{
     arguments::{ContainerAction, SnapshotArgs},
-    command::common::{
-        batch::BatchResults, confirm, input, missing, session, swift_properties, unworkable,
-    },
+    command::common::{batch::BatchResults, confirm, input, missing, session, unworkable},
     failure::Exit,
     output::{Output, printable, words},
 };
 use client::{
     Client,
-    requests::{Flushed, Removed, Snapshot},
+    requests::{Flushed, Removed},
 };
 use futures::TryStreamExt;
-use gateway::resolve::IndirectKind;
 use model::{AccountName, ContainerName, ObjectEntry};
+use operate::tasks::{
+    TaskContext,
+    maintenance::{PurgeBucket, SnapshotBucket, SnapshotView, manifests_warning, removed_text},
+};
 use serde::Serialize;
 use std::ffi::{OsStr, OsString};
 
@@ -54,19 +55,6 @@ struct RefreshView<'a> {
     touched: bool,
 }
 
-/// A snapshot and its source, for `--json`.
-#[derive(Serialize)]
-struct SnapshotView<'a> {
-    account: &'a str,
-    container: &'a str,
-    to_account: &'a str,
-    to_container: &'a str,
-    #[serde(flatten)]
-    snapshot: Snapshot,
-    /// Objects whose data is in other objects that the snapshot lacks; null if the check failed.
-    manifests: Option<u64>,
-}
-
 /// The client, account and output that the commands share.
 struct MaintenanceContext<'a> {
     client: &'a Client,
@@ -75,11 +63,12 @@ struct MaintenanceContext<'a> {
 }
 
 pub async fn run(
-    client: &Client,
+    cx: &TaskContext,
     account: &AccountName,
     action: ContainerAction,
     output: Output,
 ) -> anyhow::Result<Exit> {
+    let client = &cx.client;
     let context = MaintenanceContext { client, account, output };
     match action {
         ContainerAction::Flush { container, all_versions, fast, yes } => {
@@ -99,15 +88,18 @@ pub async fn run(
         }
         ContainerAction::Purge { container, keep, markers_older_than } => {
             let name = input::container(&container)?;
-            let mut purge = client.purge_container(account, &name);
-            if let Some(keep) = keep {
-                purge = purge.keep(keep);
-            }
-            if let Some(age) = markers_older_than {
-                purge = purge.markers_older_than(age.0);
-            }
+            let task = PurgeBucket {
+                account: account.clone(),
+                bucket: name.clone(),
+                keep,
+                markers_older_than: markers_older_than.map(|age| age.0),
+            };
             context
-                .report_removed(purge.await.map(|removed| (removed, None, None)), &name, &container)
+                .report_removed(
+                    task.run(cx).await.map(|removed| (removed, None, None)),
+                    &name,
+                    &container,
+                )
                 .await?;
         }
         ContainerAction::Refresh { containers } => {
@@ -116,7 +108,7 @@ pub async fn run(
         ContainerAction::Touch { containers } => {
             return context.refresh_or_touch(&containers, true).await;
         }
-        ContainerAction::Snapshot(args) => context.snapshot(args).await?,
+        ContainerAction::Snapshot(args) => context.snapshot(cx, args).await?,
         // The other actions are handled by the caller.
         _ => {}
     }
@@ -146,18 +138,14 @@ impl MaintenanceContext<'_> {
         let view = RemovedVersionsView { account, container, removed, locked, markers_added };
         Ok(self.output.show(&view, |view| {
             let (container, added) = (printable(view.container), view.markers_added.unwrap_or(0));
-            let versions = words::format_count(view.removed.versions - added, "version");
-            let markers = match view.removed.markers {
-                0 => String::new(),
-                markers => format!(" and {}", words::format_count(markers, "delete marker")),
-            };
+            let versions = removed_text(view.removed.versions - added, view.removed.markers);
             let locked_suffix = match view.locked {
                 Some(locked @ 1..) => {
                     format!("; kept {}", words::format_count(locked, "locked version"))
                 }
                 _ => String::new(),
             };
-            let removed = format!("removed {versions}{markers} from {container}{locked_suffix}");
+            let removed = format!("removed {versions} from {container}{locked_suffix}");
             match added {
                 0 => removed,
                 _ => format!(
@@ -212,44 +200,7 @@ impl MaintenanceContext<'_> {
         Ok(batch.exit())
     }
 
-    /// Rejects a copy into another account if some versions have their data in other objects of the source account.
-    async fn check_cross_account_copy(
-        &self,
-        container: &ContainerName,
-        to_account: &AccountName,
-    ) -> Result<(), client::Error> {
-        if self.account == to_account {
-            return Ok(());
-        }
-        let list = self.client.list_objects(self.account, container);
-        let mut entries = list.versions(true).properties(true).entries();
-        while let Some(entry) = entries.try_next().await? {
-            let properties = entry.properties.unwrap_or_default();
-            swift_properties::check_cross_account_copy(
-                &entry.name,
-                &properties,
-                (self.account, to_account),
-            )?;
-        }
-        Ok(())
-    }
-
-    /// Counts the container's objects whose data is in other objects.
-    async fn count_manifests(
-        &self,
-        account: &AccountName,
-        container: &ContainerName,
-    ) -> Result<u64, client::Error> {
-        let mut entries = self.client.list_objects(account, container).properties(true).entries();
-        let mut count = 0;
-        while let Some(entry) = entries.try_next().await? {
-            let kind = entry.properties.as_ref().and_then(IndirectKind::of_version);
-            count += u64::from(kind.is_some());
-        }
-        Ok(count)
-    }
-
-    async fn snapshot(&self, args: SnapshotArgs) -> anyhow::Result<()> {
+    async fn snapshot(&self, cx: &TaskContext, args: SnapshotArgs) -> anyhow::Result<()> {
         let container = input::container(&args.container)?;
         let to_container = input::container(&args.to_container)?;
         let to_account = match &args.to_account {
@@ -271,40 +222,24 @@ impl MaintenanceContext<'_> {
                 format!("discarded {}: {versions}", printable(view.container))
             })?);
         }
-        if let Err(error) = self.check_cross_account_copy(&container, &to_account).await {
-            return Err(self.name_missing_container(error, &args.container).await);
-        }
-        let snapshot =
-            self.client.snapshot_container(self.account, &container, &to_account, &to_container);
-        let snapshot = match args.lease {
-            Some(lease) => snapshot.lease(lease.0),
-            None => snapshot,
+        let task = SnapshotBucket {
+            account: self.account.clone(),
+            bucket: container,
+            to_account,
+            to_bucket: to_container,
+            lease: args.lease.map(|lease| lease.0),
         };
-        let snapshot = match snapshot.await {
-            Ok(snapshot) => snapshot,
+        let view = match task.run(cx).await {
+            Ok(view) => view,
             Err(error) => return Err(self.name_missing_container(error, &args.container).await),
         };
-        unworkable::warn_of_name(&to_container, self.output);
-        let manifests = self.count_manifests(&to_account, &to_container).await.ok();
-        if let Some(manifests @ 1..) = manifests {
-            self.output.note(&format!(
-                "note: the snapshot contains Swift large objects or symlinks ({manifests}). \
-                 They stay readable only as long as the objects that hold their data exist"
-            ));
+        unworkable::warn_of_name(&view.to_container, self.output);
+        if let Some(warning) = view.manifests.and_then(manifests_warning) {
+            self.output.note(&format!("note: {warning}"));
         }
-        let view = SnapshotView {
-            account: self.account.as_str(),
-            container: container.as_str(),
-            to_account: to_account.as_str(),
-            to_container: to_container.as_str(),
-            snapshot,
-            manifests,
-        };
         Ok(self.output.show(&view, |view| {
-            let objects = words::format_count(view.snapshot.objects, "object");
-            let bytes = words::format_bytes(view.snapshot.bytes);
-            let to = printable(view.to_container);
-            format!("created snapshot {to} of {}: {objects}, {bytes}", printable(view.container))
+            let SnapshotView { container, to_container, .. } = view;
+            printable(&format!("created snapshot {to_container} of {container}: {}", view.size()))
         })?)
     }
 }

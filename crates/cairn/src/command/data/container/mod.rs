@@ -167,7 +167,7 @@ async fn run_action(
         | ContainerAction::Refresh { .. }
         | ContainerAction::Touch { .. }
         | ContainerAction::Snapshot(_) => {
-            return maintenance::run(client, account, action, output).await;
+            return maintenance::run(cx, account, action, output).await;
         }
         ContainerAction::Rewind(args) => return rewind::run(client, account, args, output).await,
         ContainerAction::Set(args) => settings::set(cx, account, args, output).await?,

@@ -8,6 +8,7 @@ use crate::{
 };
 use client::requests::Linked;
 use model::{Condition, Precondition, Version};
+use operate::tasks::maintenance::check_cross_account_copy;
 use serde::Serialize;
 use tokio::time::Instant;
 
@@ -47,11 +48,7 @@ pub async fn run(context: &ObjectContext, args: LinkArgs) -> anyhow::Result<()> 
             object = context.fetch_metadata(&container, &object.entry.name, Some(current)).await?;
         }
         let (from, to) = (&context.account, &to_account);
-        swift_properties::check_cross_account_copy(
-            &object.entry.name,
-            &object.properties,
-            (from, to),
-        )?;
+        check_cross_account_copy(&object.entry.name, &object.properties, (from, to))?;
         // Pin the version: the internal properties that were just read apply only to this version.
         if args.replace || object.properties.keys().any(|key| swift_properties::is_internal(key)) {
             version = Some(object.entry.version);
