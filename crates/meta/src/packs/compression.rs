@@ -2,7 +2,7 @@
 
 use super::reencode::PAGE_RECORDS;
 use crate::{node::packer::PartitionHandle, worker::PartitionLeader};
-use model::{DataKind, Error, Extent, Stage, Worker, WorkerPass};
+use model::{BlobId, DataKind, Error, Extent, Stage, Worker, WorkerPass};
 use state::read::{self, ChunkMapCursor};
 
 impl PartitionHandle {
@@ -31,7 +31,12 @@ impl PartitionHandle {
         Ok(self.node.compresses(&*self.node.registry.goals()?))
     }
 
-    /// A page of all extents and packs, and the next cursor.
+    /// Whether a version, a part or a pack still has this data.
+    pub fn has_extent(&self, blob: &BlobId) -> Result<bool, Error> {
+        Ok(self.read(|view| read::blob_extent(view, blob))?.is_some())
+    }
+
+    /// A page of all extents and packs that are in use, and the next cursor.
     pub async fn stored_data(
         &self,
         after: ChunkMapCursor,
@@ -40,6 +45,8 @@ impl PartitionHandle {
         let scan = move || read::chunk_maps(&*partition.local_view(), &after, PAGE_RECORDS);
         let page = self.node.run_long_read(scan).await?;
         let kinds = page.uses.iter().map(|usage| usage.kind);
-        Ok((page.extents.into_iter().zip(kinds).collect(), page.next))
+        let mut stored = Vec::from_iter(page.extents.into_iter().zip(kinds));
+        stored.retain(|(extent, _)| !page.dropped_parts.contains(&extent.blob));
+        Ok((stored, page.next))
     }
 }

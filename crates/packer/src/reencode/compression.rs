@@ -23,7 +23,7 @@ impl Conversion {
                 }
                 match Box::pin(self.apply_compression(&extent, kind)).await {
                     Ok(is_rewritten) => pass.counts.moved += u64::from(is_rewritten),
-                    Err(_) if self.is_gone(&extent.blob)? => {}
+                    Err(_) if !self.partition().has_extent(&extent.blob)? => {}
                     Err(error) => {
                         tracing::warn!(blob = %extent.blob, %error, "cannot change the compression of stored data");
                         pass.counts.stuck += 1;
@@ -34,11 +34,6 @@ impl Conversion {
         }
         self.partition().note_conversion();
         self.partition().finish_pass(pass).await
-    }
-
-    fn is_gone(&self, blob: &BlobId) -> Result<bool, Error> {
-        Ok(self.partition().extent_source(blob)?.is_none()
-            && self.partition().pack(blob)?.is_none())
     }
 
     /// Returns whether the data was rewritten.
