@@ -1,6 +1,7 @@
 //! Writes an object's data: cuts the source into batches of stripes, and groups them into metachunks.
 
 mod frames;
+mod metachunks;
 mod rewrite;
 
 use crate::{
@@ -8,18 +9,18 @@ use crate::{
     error::VolumeFailure,
     memory::{TransferMemory, TransferWindow},
     write::{
-        encoder::{Batch, BatchLayout, Defer, MetachunkChecksums, StripeEncoder},
-        metachunk::{MetachunkPlacement, MetachunkWriter, WriteContext},
+        encoder::{Batch, BatchLayout, Defer, StripeEncoder},
+        metachunk::{MetachunkPlacement, WriteContext},
         prepare::QuotaWatch,
         source::{Source, read_error},
         source_file,
     },
 };
-use bytes::Bytes;
 use futures::future::BoxFuture;
+use metachunks::OpenMetachunk;
 use model::{
-    AccountName, BLOCK_BYTES, BlobId, ContainerName, FooterMark, Hash, Label, Metachunk, Method,
-    ObjectName, Policy, VolumeId,
+    AccountName, BLOCK_BYTES, BlobId, ContainerName, Hash, Metachunk, Method, ObjectName, Policy,
+    VolumeId,
 };
 use multimd5::{Hashers, Md5Stream};
 use std::{
@@ -27,10 +28,7 @@ use std::{
     sync::Arc,
     time::Duration,
 };
-use stripe::{
-    StoredFooter, StripeGeometry,
-    frame::{FrameIndex, MAX_FRAMES},
-};
+use stripe::{StripeGeometry, frame::MAX_FRAMES};
 use tokio::{
     io::AsyncRead,
     time::{Instant, sleep_until},
@@ -58,14 +56,8 @@ const BATCH_TIME: Duration = Duration::from_millis(100);
 /// servers need not wait.
 pub(crate) const SOURCE_STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Maximum number of metachunks that await acknowledgement while a later one is written.
-const MAX_FINISHING_METACHUNKS: usize = 2;
-
 /// How often an upload ends a metachunk early because of a server. A version's metachunks are limited.
 const MAX_MOVES: u32 = 100;
-
-/// For how long an upload avoids a volume that has failed. A restarted server is soon needed again.
-const AVOID_DURATION: Duration = Duration::from_secs(10);
 
 /// Maximum number of metachunks placed by one call.
 pub(crate) const MAX_PLACEMENTS: u32 = 16;
@@ -113,45 +105,6 @@ pub(crate) struct WrittenData {
     pub(crate) hash: Hash,
     pub(crate) md5: Option<[u8; 16]>,
     pub(crate) failures: Vec<VolumeFailure>,
-}
-
-/// A metachunk that is being written.
-struct OpenMetachunk {
-    number: u32,
-    placement: MetachunkPlacement,
-    writer: MetachunkWriter,
-    checksums: MetachunkChecksums,
-    /// All data that it has received.
-    frames: FrameIndex,
-    /// The stored bytes that have been sent, and when the last were.
-    sent_bytes: u64,
-    last_sent: Instant,
-    /// The frames, or their rest, that do not fill a stripe yet.
-    unsent: VecDeque<Bytes>,
-    /// The content id of its footers. It is final once the metachunk is closed.
-    content: BlobId,
-}
-
-impl OpenMetachunk {
-    fn push(&mut self, blocks: Vec<Bytes>, bytes: u64) {
-        self.writer.push(blocks);
-        self.sent_bytes += bytes;
-        self.last_sent = Instant::now();
-    }
-
-    fn unsent_bytes(&self) -> u64 {
-        self.unsent.iter().map(|piece| piece.len() as u64).sum()
-    }
-
-    fn stored_on(&self, volumes: Vec<Option<VolumeId>>) -> Metachunk {
-        Metachunk {
-            length: self.frames.length(),
-            compression: self.frames.for_row(),
-            write: self.placement.write_id,
-            volumes,
-            rewritten: Vec::new(),
-        }
-    }
 }
 
 /// Writes the data of one object or part.
@@ -382,33 +335,6 @@ impl DataWriter {
         }
     }
 
-    async fn finish_all(&mut self) -> Result<(), Error> {
-        while !self.finishing.is_empty() {
-            self.finish_oldest().await?;
-        }
-        Ok(())
-    }
-
-    /// Ends the current metachunk, and discards the placements that were made before a server failed or began to stop.
-    async fn move_to_other_volumes(&mut self, active: Option<OpenMetachunk>) -> Result<(), Error> {
-        self.moves += 1;
-        self.close_metachunk(active).await?;
-        self.finish_all().await?;
-        self.placements.clear();
-        self.placement_task = None;
-        Ok(())
-    }
-
-    fn recently_failed_volumes(&self) -> Vec<VolumeId> {
-        let recent = self.failed_at.iter().filter(|(_, at)| at.elapsed() < AVOID_DURATION);
-        recent.map(|(volume, _)| *volume).collect()
-    }
-
-    fn record_failures(&mut self, failures: Vec<VolumeFailure>) {
-        self.failed_at.extend(failures.iter().map(|failure| (failure.volume, Instant::now())));
-        self.written.failures.extend(failures);
-    }
-
     /// Fills and encodes a batch, and returns false if the source ended. Opens a metachunk as soon as its first byte
     /// arrives. If the source stalls or a server is lost, closes the current metachunk; the next one then opens when the
     /// batch is sent.
@@ -468,62 +394,6 @@ impl DataWriter {
         }
     }
 
-    /// Opens the next metachunk.
-    async fn open_metachunk(&mut self) -> Result<OpenMetachunk, Error> {
-        // After a slow source, placements may have stale capabilities and must be requested again.
-        loop {
-            self.placements.retain(|placed| !placed.is_stale());
-            if !self.placements.is_empty() {
-                break;
-            }
-            let placing = match self.placement_task.take() {
-                Some(placing) => placing,
-                None => self.place_more(),
-            };
-            let placed = placing.await.map_err(|error| Error::internal(error.to_string()))??;
-            if placed.is_empty() {
-                return Err(Error::internal("the prepare response has no placements"));
-            }
-            self.placements.extend(placed);
-        }
-        let Some(placed) = self.placements.pop_front() else {
-            return Err(Error::internal("no placement is available"));
-        };
-        self.began.get_or_insert(((placed.write_id.millis() + 1) * 1000, Instant::now()));
-        let number = self.next_number;
-        self.next_number += 1;
-        Ok(self.open_at(number, placed))
-    }
-
-    fn open_at(&self, number: u32, placement: MetachunkPlacement) -> OpenMetachunk {
-        let writer = MetachunkWriter::open(self.context.clone(), number, &placement);
-        let checksums = MetachunkChecksums::new(self.context.blob, number, self.spec.policy.method);
-        OpenMetachunk {
-            number,
-            placement,
-            writer,
-            checksums,
-            frames: FrameIndex::new(self.context.blob, number, self.frame_blocks()),
-            sent_bytes: 0,
-            last_sent: Instant::now(),
-            unsent: VecDeque::new(),
-            content: self.spec.content,
-        }
-    }
-
-    /// Requests more placements. The number doubles each time, because a long upload is likely to continue.
-    fn place_more(&mut self) -> AbortOnDropHandle<Result<Vec<MetachunkPlacement>, Error>> {
-        let remaining_bytes =
-            self.spec.length.map(|length| length.saturating_sub(self.written.size));
-        let metachunk = self.spec.policy.metachunk_bytes().max(1);
-        let metachunks_needed = remaining_bytes
-            .map_or(u64::MAX, |remaining_bytes| remaining_bytes.div_ceil(metachunk).max(1));
-        let count = u64::from(self.next_placement_count).min(metachunks_needed) as u32;
-        self.next_placement_count = (self.next_placement_count * 2).min(MAX_PLACEMENTS);
-        let avoid = self.recently_failed_volumes();
-        AbortOnDropHandle::new(tokio::spawn(self.placer.place(count, avoid)))
-    }
-
     /// Passes a batch to its metachunk.
     async fn send(
         &mut self,
@@ -561,89 +431,6 @@ impl DataWriter {
             self.placement_task = Some(self.place_more());
         }
         *active = Some(current);
-        Ok(())
-    }
-
-    /// Closes a metachunk: queues its footers, and awaits its acknowledgements while the next one is written. A
-    /// metachunk without data is discarded.
-    async fn close_metachunk(&mut self, active: Option<OpenMetachunk>) -> Result<(), Error> {
-        let Some(mut active) = active else { return Ok(()) };
-        if active.frames.length() == 0 {
-            // The next metachunk reuses this number, but with a new placement: a server may not have noticed yet that
-            // its chunk was abandoned.
-            self.next_number = active.number;
-            return Ok(());
-        }
-        if let bytes @ 1.. = active.unsent_bytes() {
-            Box::pin(self.send_unsent(&mut active, bytes)).await?;
-        }
-        self.closed_bytes += active.frames.length();
-        active.content = self.content_of_closed();
-        self.send_footers(&active);
-        self.finishing.push_back(active);
-        while self.finishing.len() > MAX_FINISHING_METACHUNKS {
-            self.finish_oldest().await?;
-        }
-        Ok(())
-    }
-
-    /// The content id for the metachunk that has just been closed. It tells a salvage whether it has found the end of
-    /// the upload, and which of two uploads ended first.
-    fn content_of_closed(&self) -> BlobId {
-        let mut content = self.spec.content;
-        if let Some((micros, instant)) = self.began {
-            let now = micros.saturating_add(instant.elapsed().as_micros() as u64);
-            content = Label::content_with_time(content, self.context.blob, now);
-        }
-        // A last stripe that is not full can fill the metachunk before the writer has noticed the end of the source.
-        let is_last = self.is_at_end
-            || self.spec.length == Some(self.closed_bytes)
-            || !self.closed_bytes.is_multiple_of(self.stripe_bytes());
-        if is_last {
-            FooterMark::Last.apply(content)
-        } else if self.spec.length.is_some() {
-            FooterMark::Continued.apply(content)
-        } else {
-            content
-        }
-    }
-
-    fn send_footers(&self, metachunk: &OpenMetachunk) {
-        let footers: Vec<Bytes> = (0..self.spec.policy.method.width() as u8)
-            .map(|position| Bytes::from(self.footer(metachunk, position).encode()))
-            .collect();
-        metachunk.writer.end(footers);
-    }
-
-    fn footer(&self, active: &OpenMetachunk, position: u8) -> StoredFooter {
-        StoredFooter {
-            origin: self.context.blob,
-            content: active.content,
-            metachunk: active.number,
-            position,
-            length: active.sent_bytes,
-            frames: active.frames.is_compressed().then(|| active.frames.clone()),
-            stripes_hash: active.checksums.stripes.finish(),
-            policy: self.spec.policy.name.clone(),
-            method: self.spec.policy.method,
-            account: self.spec.account.clone(),
-            container: self.spec.container.clone(),
-            object: self.spec.object.clone(),
-        }
-    }
-
-    /// Waits for the oldest closed metachunk.
-    async fn finish_oldest(&mut self) -> Result<(), Error> {
-        // The metachunk stays in the queue during the wait, so that it is not lost if this future is cancelled.
-        let Some(oldest) = self.finishing.front_mut() else { return Ok(()) };
-        let outcome = oldest.writer.wait().await?;
-        let Some(oldest) = self.finishing.pop_front() else { return Ok(()) };
-        self.record_failures(outcome.failures);
-        let mut metachunk = oldest.stored_on(outcome.volumes);
-        if metachunk.durable() < self.context.quorum {
-            metachunk = Box::pin(self.rewrite(oldest, &metachunk)).await?;
-        }
-        self.written.metachunks.push(metachunk);
         Ok(())
     }
 }
