@@ -87,6 +87,7 @@ def write_around_a_backup(store, backup):
 def store():
     with Store("--pack-after", "100ms") as store:
         write_around_a_backup(store, backup := f"{store.directory}/backup")
+        assert store.saved_by_compression() > 0
         store.stop()
         shutil.rmtree(f"{store.data}/meta")
         store.cairn("restore", backup, "--data", f"{store.data}/meta", "--address", store.ready["address"])

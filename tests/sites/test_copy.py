@@ -2,7 +2,6 @@
 
 import base64
 import json
-import os
 import shutil
 from concurrent.futures import ThreadPoolExecutor
 
@@ -76,7 +75,7 @@ class Copy:
         upload = {"Bucket": self.bucket, "Key": key}
         upload |= {"UploadId": self.source.create_multipart_upload(**upload, **more)["UploadId"]}
         parts = [{"PartNumber": n,
-                  "ETag": self.source.upload_part(**upload, PartNumber=n, Body=os.urandom(size))["ETag"]}
+                  "ETag": self.source.upload_part(**upload, PartNumber=n, Body=content(unique("seed"), size))["ETag"]}
                  for n, size in [(1, 5 * MIB + 1), (3, 6 * MIB), (7, 9)]]
         self.source.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
 
@@ -123,10 +122,10 @@ def test_every_kind_of_object_arrives_once(copy, tmp_path):
     copy.put("full-metadata", Metadata={"a": "x" * 2030})
     copy.put_parts("parts", Tagging="a=b")
     copy.start()
-    copy.put("sse-s3", os.urandom(MIB), ServerSideEncryption="AES256")
+    copy.put("sse-s3", content(unique("seed"), MIB), ServerSideEncryption="AES256")
     copy.put("sse-kms", ServerSideEncryption="aws:kms", SSEKMSKeyId="payroll")
     copy.put_parts("sse-parts", ServerSideEncryption="AES256")
-    (tmp_path / "native").write_bytes(os.urandom(MIB))
+    (tmp_path / "native").write_bytes(content(unique("seed"), MIB))
     copy.store.cairn("object", "put", "-a", "main", copy.bucket, "native", tmp_path / "native")
     keys = copy.listed(copy.source, "Key")
     copy.assert_equal(keys)
@@ -193,7 +192,7 @@ def test_comparisons_cross_the_pages_of_both_sides(copy):
 def test_names_that_cannot_be_copied_fail_alone(sites):
     copy = Copy(sites, "minio")
     copy.enable_versioning()
-    key = base64.b64encode(os.urandom(24)).decode()
+    key = base64.b64encode(content(unique("seed"), 24)).decode()
     old = copy.put("sse-c", SSECustomerAlgorithm="AES256", SSECustomerKey=key)["VersionId"]
     bad = ["x//y", "../up", "/good"]
     copy.put("good", b"good")

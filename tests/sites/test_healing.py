@@ -10,6 +10,7 @@ import time
 import pytest
 
 from support.build import binary, released
+from support.data import content, unique
 from support.sites import BUCKET, lose_chunks, two_sites
 from support.store import MIB
 from support.waiting import eventually, wait_until
@@ -52,11 +53,11 @@ def store_every_kind(site):
     stored = {}
     for suffix, encryption in [("", {}), ("-encrypted", {"ServerSideEncryption": "AES256"})]:
         for name, size in [("small", 1000), ("large", 5 * MIB)]:
-            stored[name + suffix] = os.urandom(size)
+            stored[name + suffix] = content(unique("seed"), size)
             s3.put_object(Key=name + suffix, Body=stored[name + suffix], **locked, **encryption)
         upload = {"Bucket": BUCKET, "Key": "parts" + suffix}
         upload["UploadId"] = s3.create_multipart_upload(Key=upload["Key"], **locked, **encryption)["UploadId"]
-        pieces = {2: os.urandom(5 * MIB), 7: os.urandom(1000)}
+        pieces = {2: content(unique("seed"), 5 * MIB), 7: content(unique("seed"), 1000)}
         parts = [{"PartNumber": number, "ETag": s3.upload_part(**upload, PartNumber=number, Body=data)["ETag"]}
                  for number, data in pieces.items()]
         s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
@@ -78,12 +79,13 @@ def test_reading_the_data_heals_every_kind_of_locked_version_at_either_site(site
         assert {name: site.admin.read(BUCKET, name) for name in stored} == stored
         assert site.versions() == before
         assert site.rows("cluster", "lost") == []
+        assert site.saved_by_compression() > 0
 
 
 @pytest.mark.long
 def test_reading_the_data_does_not_trust_files_that_a_server_still_has_open(sites):
     a, b = sites
-    data = os.urandom(1000)
+    data = content(unique("seed"), 1000)
     a.put("small", data)
     a.mirror_to(b)
     for site in (a, b):
@@ -99,7 +101,7 @@ def test_reading_the_data_does_not_trust_files_that_a_server_still_has_open(site
 @pytest.mark.long
 def test_a_known_loss_is_healed_at_the_next_contact(sites):
     a, b = sites
-    data = os.urandom(2 * MIB)
+    data = content(unique("seed"), 2 * MIB)
     a.put("film", data)
     a.mirror_to(b)
     for site in (a, b):
@@ -115,7 +117,7 @@ def test_a_known_loss_is_healed_at_the_next_contact(sites):
 @pytest.mark.parametrize("is_locked", [False, True])
 def test_an_appended_version_comes_back_to_either_site(sites, is_locked):
     a, b = sites
-    data = os.urandom(2 * MIB)
+    data = content(unique("seed"), 2 * MIB)
     a.admin.s3.put_object_lock_configuration(Bucket=BUCKET, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
     for piece in data[:MIB], data[MIB:]:
         a.cairn("object", "put", BUCKET, "log", "-", "--append", input=piece)
@@ -136,7 +138,7 @@ def test_an_appended_version_comes_back_to_either_site(sites, is_locked):
 @pytest.mark.parametrize("first", ["lock", "lock and read", "heal and lock"])
 def test_a_locked_appended_version_that_the_last_release_has_mirrored_comes_back(first):
     """Reading the data records the hash at both sites. Without a hash, the replica gets the version again."""
-    release, data = str(released()), os.urandom(2 * MIB)
+    release, data = str(released()), content(unique("seed"), 2 * MIB)
     with two_sites(binaries=(release, release)) as (a, b):
         a.admin.s3.put_object_lock_configuration(
             Bucket=BUCKET, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
@@ -171,7 +173,7 @@ def test_a_locked_appended_version_that_the_last_release_has_mirrored_comes_back
 @pytest.mark.parametrize("has_unsent_data", [False, True])
 def test_a_version_without_a_hash_comes_back_unless_the_replica_has_older_data(sites, has_unsent_data):
     a, b = sites
-    data = os.urandom(2 * MIB)
+    data = content(unique("seed"), 2 * MIB)
     for piece in data[:MIB], data[MIB:]:
         a.cairn("object", "put", BUCKET, "log", "-", "--append", input=piece)
     a.cairn("object", "set", BUCKET, "log", "-p", "state=sent")
@@ -179,7 +181,7 @@ def test_a_version_without_a_hash_comes_back_unless_the_replica_has_older_data(s
     b.kill()
     if has_unsent_data:
         a.cairn("object", "truncate", BUCKET, "log", str(MIB))
-        a.cairn("object", "put", BUCKET, "log", "-", "--append", input=os.urandom(MIB))
+        a.cairn("object", "put", BUCKET, "log", "-", "--append", input=content(unique("seed"), MIB))
     lose_chunks(a)
     a.cairn("object", "set", BUCKET, "log", "-p", "state=unsent")
     wait_until_lost(a, "log")
@@ -202,11 +204,11 @@ def test_a_locked_version_takes_no_bytes_from_before_its_last_change(sites):
     a, b = sites
     a.admin.s3.put_object_lock_configuration(Bucket=BUCKET, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
     for _ in range(2):
-        a.cairn("object", "put", BUCKET, "log", "-", "--append", input=os.urandom(MIB))
+        a.cairn("object", "put", BUCKET, "log", "-", "--append", input=content(unique("seed"), MIB))
     a.mirror_to(b)
     b.kill()
     a.cairn("object", "truncate", BUCKET, "log", str(MIB))
-    a.cairn("object", "put", BUCKET, "log", "-", "--append", input=os.urandom(MIB))
+    a.cairn("object", "put", BUCKET, "log", "-", "--append", input=content(unique("seed"), MIB))
     a.admin.s3.put_object_legal_hold(Bucket=BUCKET, Key="log", LegalHold={"Status": "ON"})
     lose_chunks(a)
     wait_until_lost(a, "log")
@@ -220,7 +222,7 @@ def test_a_locked_version_takes_no_bytes_from_before_its_last_change(sites):
 @pytest.mark.long
 def test_an_append_to_a_lost_version_leaves_all_bytes_at_one_of_the_sites(sites):
     a, b = sites
-    data = os.urandom(MIB)
+    data = content(unique("seed"), MIB)
     a.put("log", data)
     a.mirror_to(b)
     lose_chunks(a)
@@ -235,7 +237,7 @@ def test_an_append_to_a_lost_version_leaves_all_bytes_at_one_of_the_sites(sites)
 
 def test_a_version_that_both_sites_have_lost_is_a_difference(sites):
     a, b = sites
-    a.put("film", os.urandom(2 * MIB))
+    a.put("film", content(unique("seed"), 2 * MIB))
     a.mirror_to(b)
     lose_chunks(a)
     lose_chunks(b)
@@ -270,7 +272,7 @@ def test_a_replica_that_is_rolled_back_within_a_session_gets_its_objects_again(s
 
 def test_a_replica_that_has_lost_a_locked_version_is_not_equal_without_it(sites):
     a, b = sites
-    data, until = os.urandom(2 * MIB), datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=1)
+    data, until = content(unique("seed"), 2 * MIB), datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=1)
     a.admin.s3.put_object_lock_configuration(Bucket=BUCKET, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
     a.admin.s3.put_object(Bucket=BUCKET, Key="film", Body=data, ObjectLockMode="COMPLIANCE",
                           ObjectLockRetainUntilDate=until)
@@ -285,7 +287,7 @@ def test_a_replica_that_has_lost_a_locked_version_is_not_equal_without_it(sites)
 
 def test_a_failback_restores_what_the_old_site_has_lost(sites):
     a, b = sites
-    data = os.urandom(2 * MIB)
+    data = content(unique("seed"), 2 * MIB)
     a.put("film", data)
     a.mirror_to(b)
     b.replication("promote")

@@ -71,6 +71,11 @@ class Store(TemporaryServer):
         headers = {"host": f"{bucket}.{WEBSITE_DOMAIN}"} | (headers or {})
         return self.fetch(method, self.ready["website"] + target, headers=headers)
 
+    def saved_by_compression(self) -> int:
+        """Measures the disks, and returns the bytes that compression saves."""
+        terms = self.json("usage", "--measure")["terms"]
+        return -sum(int(term["bytes"]) for term in terms if term["name"] == "compression")
+
 
 class User:
     """A user with one access key, or without any: the anonymous one."""

@@ -169,6 +169,9 @@ pub(super) struct ChunkFixture {
     pub(super) stall_timeout: Duration,
     /// Whether writes move away from volumes that fail.
     pub(super) relocates: bool,
+    pub(super) compresses: bool,
+    /// The budget of writes.
+    pub(super) memory: TransferMemory,
     address: String,
     volume_count: u32,
 }
@@ -233,6 +236,8 @@ impl ChunkFixture {
             md5: true,
             stall_timeout: SOURCE_STALL_TIMEOUT,
             relocates: false,
+            compresses: false,
+            memory: TransferMemory::new(64 << 20),
             other_addresses: BTreeMap::new(),
             address,
             volume_count: count,
@@ -296,7 +301,7 @@ impl ChunkFixture {
             length: source.size,
             quota: None,
             stall_timeout: self.stall_timeout,
-            compresses: false,
+            compresses: self.compresses,
             verifies_frames: false,
         };
         let candidates = self.volumes();
@@ -322,7 +327,7 @@ impl ChunkFixture {
         let volumes = self.volumes();
         let placer = FixedPlacer { volumes, width: policy.method.width() };
         let first = placer.placements(1);
-        let memory = TransferMemory::new(64 << 20);
+        let memory = self.memory.clone();
         let writer = DataWriter::new(spec, Arc::new(context), Arc::new(placer), memory, first)?;
         let written = writer.write(source).await?;
         orphans.disarm();

@@ -2,6 +2,7 @@
 //! scripted servers.
 
 mod cluster;
+mod compression;
 mod metadata;
 mod openio_roles;
 mod overload;

@@ -1,6 +1,9 @@
 //! Compressed data reads back as it was written, through every way of reading and changing it.
 
-use crate::cluster::{StoreFixture, account, container, object, policy, stones, test_data, within};
+use crate::{
+    cluster::{StoreFixture, account, container, object, policy, stones, test_data, within},
+    reencoding::set_free,
+};
 use bytes::Bytes;
 use cairn_client::InContainer;
 use model::{BLOCK_BYTES, Extent, Role, Worker, WorkerChange};
@@ -54,7 +57,8 @@ async fn assert_ranges(bucket: &InContainer, name: &str, data: &[u8]) {
     assert_range(bucket, name, data, length / 3..length - 1).await;
 }
 
-async fn run_pass(cluster: &StoreFixture) {
+/// Returns how much data the pass had to leave as it is.
+async fn run_pass(cluster: &StoreFixture) -> u64 {
     let operator = cluster.client.cluster();
     let run = WorkerChange { run: true, ..WorkerChange::default() };
     let setting = operator.set_worker(Worker::Reencode, run).await.unwrap();
@@ -69,7 +73,7 @@ async fn run_pass(cluster: &StoreFixture) {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
-    assert_eq!(within("the pass ends", waiting).await, 0);
+    within("the pass ends", waiting).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -156,6 +160,13 @@ async fn packs_are_compressed_and_users_learn_no_stored_length() {
     }
     let placed = format!("{:?}", stones(&user).place_of_object(&object("4096")).await.unwrap());
     assert!(!placed.contains("Compression"), "{placed}");
+
+    cluster.pause_repairs().await;
+    let (volume, chunk) = pack.chunks().next().unwrap();
+    let file = std::fs::File::options().write(true).open(cluster.chunk_path(volume, &chunk));
+    file.unwrap().set_len(100).unwrap();
+    let checked = stones(&user).place_of_object(&object("4096")).verify(true).await.unwrap();
+    assert!(format!("{checked:?}").contains("\"it fails its checks\""), "{checked:?}");
     cluster.stop().await;
 }
 
@@ -175,7 +186,7 @@ async fn a_pass_applies_the_switch_to_stored_data() {
     let film = extents(&stones, "film").await;
     for is_on in [true, false] {
         operator.set_compression(is_on).await.unwrap();
-        run_pass(&cluster).await;
+        assert_eq!(run_pass(&cluster).await, 0);
         let all = [extents(&stones, "log").await, packs(&cluster)].concat();
         assert!(all.iter().all(|extent| extent.is_compressed() == is_on), "{all:?}");
         assert_eq!(extents(&stones, "film").await, film);
@@ -183,5 +194,26 @@ async fn a_pass_applies_the_switch_to_stored_data() {
             assert_whole(&stones, name, data).await;
         }
     }
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pass_adds_nothing_to_nearly_full_volumes_and_counts_what_it_leaves() {
+    let cluster = StoreFixture::start_packing().await;
+    let (stones, operator) = (stones(&cluster.client), cluster.client.cluster());
+    set_free(&cluster, 900 << 20).await;
+    stones.put_object(&object("log"), text(600_000)).await.unwrap();
+    stones.put_object(&object("small"), text(50_000)).await.unwrap();
+    cluster.pack().await;
+    let before = (extents(&stones, "log").await, packs(&cluster));
+    operator.set_compression(false).await.unwrap();
+
+    set_free(&cluster, 90 << 20).await;
+    assert_eq!(run_pass(&cluster).await, 2);
+    assert_eq!((extents(&stones, "log").await, packs(&cluster)), before);
+
+    set_free(&cluster, 900 << 20).await;
+    assert_eq!(run_pass(&cluster).await, 0);
+    assert!(!is_compressed(&stones, "log").await);
     cluster.stop().await;
 }

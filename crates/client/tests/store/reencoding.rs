@@ -66,7 +66,7 @@ async fn eventually(description: &str, condition: impl AsyncFn() -> bool) {
     within(description, waiting).await;
 }
 
-async fn set_free(cluster: &StoreFixture, free: u64) {
+pub(crate) async fn set_free(cluster: &StoreFixture, free: u64) {
     cluster.disk.set_free(free);
     let is_reported = |volume: &model::Volume| volume.free.abs_diff(free) <= 64 << 20;
     eventually("heartbeats", async || {
