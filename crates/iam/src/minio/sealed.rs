@@ -1,19 +1,17 @@
 //! The encryption of bodies in MinIO's admin API, under the caller's secret key.
 //!
-//! A sealed body is 32 bytes of salt, the number of a cipher, 8 bytes of nonce, and fragments of 16 KiB with a tag each.
+//! A sealed body is 32 bytes of salt, the number of a cipher, 8 bytes of nonce, and the encrypted [`fragments`].
 
 use argon2::{Algorithm, Argon2, Params, Version};
 use client::SecretKey;
-use ring::aead::{AES_256_GCM, Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
+use minio::fragments::{self, BaseNonce};
+use ring::aead::{AES_256_GCM, CHACHA20_POLY1305, LessSafeKey, UnboundKey};
 use tokio::sync::Semaphore;
 
 /// The memory that the derivation of a key takes.
 pub const KEY_MEMORY_BYTES: u64 = 64 << 20;
 
 const SALT_BYTES: usize = 32;
-const NONCE_BYTES: usize = 8;
-const FRAGMENT_BYTES: usize = 16 << 10;
-const TAG_BYTES: usize = 16;
 
 const AES_GCM: u8 = 0;
 const CHACHA20: u8 = 1;
@@ -59,47 +57,14 @@ impl BodyKey {
         let (salt, rest) = body.split_first_chunk()?;
         let (cipher, rest) = rest.split_first()?;
         let (nonce, sealed) = rest.split_first_chunk()?;
-        if sealed.is_empty() {
-            return None;
-        }
         let key = Self::derive(secret, *salt, *cipher).await?;
-        let count = sealed.len().div_ceil(FRAGMENT_BYTES + TAG_BYTES);
-        let mut clear = Vec::new();
-        for (number, fragment) in (1..).zip(sealed.chunks(FRAGMENT_BYTES + TAG_BYTES)) {
-            let (nonce, data) = key.parameters(nonce, number, count)?;
-            clear.extend_from_slice(
-                key.key.open_in_place(nonce, data, &mut fragment.to_vec()).ok()?,
-            );
-        }
-        Some((clear, key))
+        Some((fragments::open(&key.key, nonce, sealed)?, key))
     }
 
     /// Seals a body that is not empty. The nonce must be random.
-    pub fn seal(&self, nonce: [u8; NONCE_BYTES], clear: &[u8]) -> Option<Vec<u8>> {
-        let mut body = [&self.salt[..], &[self.cipher], &nonce].concat();
-        let count = clear.len().div_ceil(FRAGMENT_BYTES);
-        for (number, fragment) in (1..).zip(clear.chunks(FRAGMENT_BYTES)) {
-            let (nonce, data) = self.parameters(&nonce, number, count)?;
-            let mut fragment = fragment.to_vec();
-            self.key.seal_in_place_append_tag(nonce, data, &mut fragment).ok()?;
-            body.extend(fragment);
-        }
-        Some(body)
-    }
-
-    /// The nonce and the associated data of a fragment. Fragments are numbered from 1.
-    fn parameters(
-        &self,
-        nonce: &[u8; NONCE_BYTES],
-        number: u32,
-        count: usize,
-    ) -> Option<(Nonce, Aad<Vec<u8>>)> {
-        let numbered = |number: u32| {
-            Nonce::try_assume_unique_for_key(&[&nonce[..], &number.to_le_bytes()].concat()).ok()
-        };
-        let tag = self.key.seal_in_place_separate_tag(numbered(0)?, Aad::empty(), &mut []).ok()?;
-        let flag = if number as usize == count { 0x80 } else { 0 };
-        Some((numbered(number)?, Aad::from([&[flag], tag.as_ref()].concat())))
+    pub fn seal(&self, nonce: BaseNonce, clear: &[u8]) -> Option<Vec<u8>> {
+        let sealed = fragments::seal(&self.key, &nonce, clear)?;
+        Some([&self.salt[..], &[self.cipher], &nonce, &sealed].concat())
     }
 }
 
