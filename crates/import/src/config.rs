@@ -5,12 +5,13 @@ use provider::{ProviderKey, api::EndpointConfig};
 use std::{
     collections::{BTreeMap, BTreeSet},
     rc::Rc,
+    sync::Arc,
     time::Duration,
 };
 
 /// The settings of one run.
 pub struct Config {
-    /// The source's S3 endpoint, or its Swift storage URL.
+    /// The source's S3 endpoint, or its Swift storage URL. For drives, it only names the source.
     pub source: EndpointConfig,
     /// The credentials for the source, which also select its protocol.
     pub login: SourceLogin,
@@ -46,6 +47,8 @@ pub struct Config {
     pub concurrency: usize,
     /// Whether the source's ETags may differ from the MD5 of the data.
     pub ignore_etags: bool,
+    /// Whether the import begins although the buckets may not fit.
+    pub ignores_space: bool,
     /// How long to wait, in total, for MinIO's object counts to match its listings. Zero skips the check. Without a
     /// value, only a finish waits.
     pub count_wait: Option<Duration>,
@@ -75,6 +78,13 @@ pub enum SourceLogin {
     S3(ProviderKey),
     /// A Swift token.
     Swift(String),
+    /// The drives of a stopped MinIO, which do not have the key of its root user.
+    Drives {
+        /// The opened drives.
+        drives: Arc<minio::Drives>,
+        /// The root user's key, if it is known.
+        root: Option<ProviderKey>,
+    },
 }
 
 /// How far a run goes.

@@ -1,4 +1,5 @@
-//! Imports buckets from MinIO, another S3 store or Swift, while that store keeps serving.
+//! Imports buckets from MinIO, another S3 store or Swift, while that store keeps serving, or from the drives of a
+//! stopped MinIO.
 //!
 //! Each bucket becomes a replica, which the import writes through a gateway. A *pass* walks the listings of both sides
 //! and writes the difference, so the import keeps no state and can be killed at any time. A pass that finds nothing to
@@ -22,6 +23,8 @@ pub mod users;
 mod witness;
 
 pub use config::{Config, LoginReader, Mode, SourceLogin};
-pub use report::{BucketReport, BucketState, Difference, Event, Phase, user_difference_id};
+pub use report::{
+    BucketReport, BucketSize, BucketState, Difference, Estimate, Event, Phase, user_difference_id,
+};
 pub use run::run;
 pub use source::swift::parse_listing as parse_swift_listing;

@@ -14,10 +14,48 @@ pub enum Event<'a> {
     Progress(&'a BucketReport),
     /// Why the import waits for the source.
     Waiting(&'a str),
+    /// The sizes of the buckets, before the first write.
+    Estimate(&'a Estimate),
     /// The result of a bucket.
     Bucket(&'a BucketReport),
     /// The result of the users.
     Users(&'a UsersReport),
+}
+
+/// The work of a run, and the space for it.
+#[derive(Debug, Clone)]
+pub struct Estimate {
+    /// The buckets that were counted.
+    pub buckets: Vec<BucketSize>,
+    /// The bytes of objects that the cluster can still store, if that is known.
+    pub room: Option<u64>,
+}
+
+/// The size of a bucket.
+#[derive(Debug, Clone)]
+pub struct BucketSize {
+    /// The name at the source.
+    pub name: String,
+    /// All that the source has. Over the network, only its versions and bytes are known.
+    pub survey: minio::Survey,
+    /// The versions that are yet to be copied.
+    pub versions: u64,
+    /// Their size.
+    pub bytes: u64,
+    /// What they take of [`Estimate::room`].
+    pub space: u64,
+}
+
+impl Estimate {
+    /// The sum of a figure over all buckets.
+    pub fn sum(&self, figure: fn(&BucketSize) -> u64) -> u64 {
+        self.buckets.iter().map(figure).fold(0, u64::saturating_add)
+    }
+
+    /// Whether all buckets fit together.
+    pub fn fits(&self) -> bool {
+        self.room.is_none_or(|room| self.sum(|bucket| bucket.space) <= room)
+    }
 }
 
 /// What the import is doing with a bucket.

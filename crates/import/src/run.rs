@@ -5,6 +5,7 @@ mod conclusion;
 mod count;
 mod finished;
 mod rights;
+mod room;
 
 use crate::{
     config::{Config, Mode},
@@ -18,7 +19,6 @@ use client::Client;
 use conclusion::{Ending, Outcome};
 use futures::future::LocalBoxFuture;
 use model::{ContainerName, Error, ErrorKind, Peer};
-use provider::ProviderKey;
 use rights::UsersOutcome;
 use std::{
     cell::{Cell, RefCell},
@@ -67,9 +67,10 @@ async fn connect_and_run(
         has_current_users: Cell::new(false),
         report: RefCell::default(),
     };
-    let users_key = import.users_key()?;
+    import.check_has_users()?;
     let (buckets, refused) = import.select_buckets().await?;
-    let result = import.run(buckets, refused, users_key).await;
+    Box::pin(import.check_room(&buckets)).await?;
+    let result = import.run(buckets, refused).await;
     if config.mode != Mode::Plan {
         // A key that stays behind is harmless, since its secret ends with this process.
         let _ = import.target.log_out().await;
@@ -192,16 +193,15 @@ impl Import<'_> {
         &self,
         mut buckets: Vec<SelectedBucket>,
         mut refused: Vec<RefusedBucket>,
-        users_key: Option<&ProviderKey>,
     ) -> Result<(), Error> {
         let gateway = match self.config.mode {
             Mode::Plan => None,
             _ => Some(self.target.log_in(self.config).await?),
         };
         // Bucket policies may name the users.
-        let users = match users_key {
-            Some(key) => self.import_users(key, &buckets).await,
-            None => UsersOutcome::default(),
+        let users = match self.config.users {
+            true => self.import_users(&buckets).await,
+            false => UsersOutcome::default(),
         };
         refused.extend(self.refuse_unprotected(&mut buckets, &users).await?);
         let mut outcomes = self.deleted_buckets(&buckets, &refused).await?;

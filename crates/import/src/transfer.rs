@@ -130,9 +130,13 @@ impl Transfers<'_> {
         Ok(attributes)
     }
 
-    /// The ETag of an encrypted version may look like an MD5 without being one.
+    /// The ETag of an encrypted version may look like an MD5 without being one. On MinIO's drives, that of SSE-S3 is one.
     fn trusts_etag(&self, response: &ApiResponse) -> bool {
-        !self.ignore_etags && !is_encrypted(response)
+        let is_md5 = match response.header("x-amz-server-side-encryption") {
+            Some(encryption) => encryption == "AES256" && self.source.store.drives.is_some(),
+            None => true,
+        };
+        is_md5 && !self.ignore_etags
     }
 
     /// Uploads the parts that the replica lacks.

@@ -13,8 +13,8 @@ mod translation;
 
 pub use crate::rights::{compare::Changes, names::BucketNames, policy::minio_rules};
 pub(crate) use apply::first_created;
-pub(crate) use export::export_error;
 pub use export::{EXPORT_PATH, MAX_EXPORT_BYTES};
+pub(crate) use export::{Files, export_error, unpack};
 pub use policy_file::{TranslatedPolicy, is_built_in, translate_policy};
 pub use report::UsersReport;
 pub use translation::{RULES, Users, translate, translate_files};

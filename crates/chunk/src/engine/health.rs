@@ -223,7 +223,7 @@ impl HealthMonitor {
     /// The reserved bytes of a file system of `total` bytes. Deletes and the file system need free space, and a
     /// file system slows down long before it is full.
     pub fn reserve(&self, total: u64) -> u64 {
-        self.reserve_bytes.unwrap_or((total / 100).clamp(64 << 20, 4 << 30))
+        self.reserve_bytes.unwrap_or(model::Capacity::default_reserve(total))
     }
 
     /// Counts a chunk that could not be read.

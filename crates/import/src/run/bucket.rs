@@ -15,6 +15,7 @@ use crate::{
     transfer::Transfers,
     witness::{ListingSummary, SecondListing},
 };
+use futures::future::OptionFuture;
 use model::{Error, ErrorKind};
 use replication::{Open, Session};
 use std::cell::RefCell;
@@ -73,15 +74,21 @@ impl Import<'_> {
         // The wait comes before the proof, so that no write during the wait is missed.
         let count = Box::pin(self.check_count(bucket, Some(gateway))).await?;
         let source = bucket.source.clone();
+        // A walk over the drives has no pages that could skip a name.
+        let second = source.store.drives.is_none().then(|| SecondListing::read(&source));
         let (proof, second) = futures::join!(
             self.repeat_pass(bucket, gateway, Depth::Proof),
-            SecondListing::read(&source)
+            OptionFuture::from(second)
         );
         let mut proof = proof?;
-        let newest = second.as_ref().map_or(0, SecondListing::newest);
+        let mut newest = 0;
         match second {
-            Ok(second) => proof = Box::pin(self.complete(bucket, gateway, proof, &second)).await?,
-            Err(error) => {
+            None => {}
+            Some(Ok(second)) => {
+                newest = second.newest();
+                proof = Box::pin(self.complete(bucket, gateway, proof, &second)).await?;
+            }
+            Some(Err(error)) => {
                 self.report
                     .borrow_mut()
                     .bucket_differs(format!("a second listing failed: {error}"));

@@ -84,7 +84,7 @@ impl Import<'_> {
         bucket: &mut SelectedBucket,
         gateway: Option<&Store>,
     ) -> Result<CountFinding, Error> {
-        if self.source.dialect != Dialect::Minio {
+        if !self.has_count() {
             return Ok(CountFinding::None);
         }
         let is_asked = self.config.count_wait.is_some_and(|wait| !wait.is_zero());
@@ -152,7 +152,7 @@ impl Import<'_> {
 
     /// Checks a finished bucket, whose report has the listed objects and the hidden ones that are known.
     pub(super) async fn look_at_count(&self, bucket: &SelectedBucket) -> CountFinding {
-        if self.source.dialect != Dialect::Minio {
+        if !self.has_count() {
             return CountFinding::None;
         }
         let excess_differs = self.excess_differs();
@@ -177,6 +177,11 @@ impl Import<'_> {
                 return CountFinding::Differs(format!("{text}: {HIDDEN}; {AFTER_DELETIONS}"));
             }
         }
+    }
+
+    /// A walk over the drives finds every object, and needs no witness.
+    fn has_count(&self) -> bool {
+        self.source.dialect == Dialect::Minio && self.source.drives.is_none()
     }
 
     /// Whether a count that stays too high is a difference.

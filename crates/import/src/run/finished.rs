@@ -98,6 +98,7 @@ impl Import<'_> {
         };
         let has_changed = summary.all.to_string() != record.listing
             || (self.config.mode.finishes()
+                && source.store.drives.is_none()
                 && SecondListing::read(source).await?.newest() > record.newest);
         let mut report = self.report.borrow_mut();
         if has_changed {

@@ -11,12 +11,12 @@ use crate::{
         names::BucketNames,
     },
     settings::Settings,
-    source::{Bucket, Dialect},
+    source::{Bucket, Dialect, drives},
     users::{self, UsersReport},
 };
 use http::Method;
 use model::{ContainerName, Error, ErrorKind};
-use provider::{ProviderKey, api::ApiRequest};
+use provider::api::ApiRequest;
 use std::collections::BTreeMap;
 
 const UNCHANGED: &str = "a repeated --finish neither changes nor checks the users in Cairn; a run without it overwrites them";
@@ -31,22 +31,27 @@ pub(super) struct UsersOutcome {
 }
 
 impl Import<'_> {
-    /// The key that exports MinIO's users; `None` without `--users`.
-    pub(super) fn users_key(&self) -> Result<Option<&ProviderKey>, Error> {
-        match &self.config.login {
-            _ if !self.config.users => Ok(None),
-            SourceLogin::S3(key) if self.source.dialect == Dialect::Minio => Ok(Some(key)),
-            _ => Err(Error::invalid("--users needs a MinIO as the source")),
+    pub(super) fn check_has_users(&self) -> Result<(), Error> {
+        if self.config.users && self.source.dialect != Dialect::Minio {
+            return Err(Error::invalid("--users needs a MinIO as the source"));
         }
+        Ok(())
+    }
+
+    /// The files of MinIO's export of its users.
+    async fn export_users(&self) -> Result<users::Files, Error> {
+        if let Some(found) = self.source.drives.clone() {
+            let export = drives::blocking(move || found.export_users()).await;
+            return export.flatten().map_err(drives::at_drives);
+        }
+        let request = || ApiRequest::new(Method::GET, users::EXPORT_PATH);
+        let export = self.source.fetch(&request, users::MAX_EXPORT_BYTES).await;
+        users::unpack(&export.map_err(users::export_error)?, users::MAX_EXPORT_BYTES)
     }
 
     /// Imports or plans the users, and reports them. A failure is their difference, and stops no bucket.
-    pub(super) async fn import_users(
-        &self,
-        key: &ProviderKey,
-        buckets: &[SelectedBucket],
-    ) -> UsersOutcome {
-        let (report, failure) = match Box::pin(self.store_users(key, buckets)).await {
+    pub(super) async fn import_users(&self, buckets: &[SelectedBucket]) -> UsersOutcome {
+        let (report, failure) = match Box::pin(self.store_users(buckets)).await {
             Ok(report) => (report, None),
             Err(error) => {
                 let differences = vec![format!("importing the users failed: {}", error.message)];
@@ -63,17 +68,16 @@ impl Import<'_> {
         self.config.accepted.contains(&user_difference_id(difference))
     }
 
-    async fn store_users(
-        &self,
-        key: &ProviderKey,
-        buckets: &[SelectedBucket],
-    ) -> Result<UsersReport, Error> {
-        let request = || ApiRequest::new(Method::GET, users::EXPORT_PATH);
-        let export = self.source.fetch(&request, users::MAX_EXPORT_BYTES).await;
-        let export = export.map_err(users::export_error)?;
+    async fn store_users(&self, buckets: &[SelectedBucket]) -> Result<UsersReport, Error> {
+        let export = self.export_users().await?;
         let names = self.bucket_names(buckets).await?;
-        let own_key = key.token.is_none().then_some((key.key_id.as_str(), key.key.as_str()));
-        let mut users = users::translate(&export, own_key, &names)?;
+        let own_key = match &self.config.login {
+            SourceLogin::S3(key) => key.token.is_none().then_some(key),
+            SourceLogin::Drives { root, .. } => root.as_ref(),
+            SourceLogin::Swift(_) => None,
+        };
+        let own_key = own_key.map(|key| (key.key_id.as_str(), key.key.as_str()));
+        let mut users = users::translate_files(&export, own_key, &names)?;
         users.accept_gains(&|text| self.is_accepted(text));
         if names.is_in_use && self.users_created().await?.is_some() {
             let enables_key = users.keep_revocations(self.client).await.map_err(at_cluster)?;

@@ -14,7 +14,7 @@ use model::Error;
 use provider::api::{
     ApiError, ApiRequest, ApiResponse, ApiResult, ByteStream, ListEntry, ListQuery,
 };
-use s3::settings::tags;
+use s3::{settings::tags, time::seconds};
 use std::cell::Cell;
 
 /// A bucket, or a container of Swift.
@@ -30,7 +30,8 @@ pub struct Bucket {
 
 impl Bucket {
     pub fn new(store: Store, name: String, has_versions: bool) -> Self {
-        Self { store, name, has_versions, is_unordered: Cell::new(false) }
+        let is_unordered = Cell::new(store.drives.is_some());
+        Self { store, name, has_versions, is_unordered }
     }
 
     /// Checks that the bucket exists, and finds its region. The response has the metadata of a Swift container.
@@ -205,7 +206,12 @@ impl Bucket {
             if swift::is_assembled(version) { request } else { self.as_stored(request) }
         };
         let response = self.send_for_stored_bytes(&request, Some(version.size)).await?;
-        if response.etag().unwrap_or_default() == version.etag {
+        // MinIO lists an encrypted folder with its MD5, but sends the sealed ETag.
+        let modified = response.header("last-modified").and_then(http_time).map(seconds);
+        let is_same_folder = version.key.ends_with('/')
+            && (version.size, response.length()) == (0, Some(0))
+            && modified == Some(seconds(version.modified_micros));
+        if is_same_folder || response.etag().unwrap_or_default() == version.etag {
             Ok(response)
         } else {
             Err(Failure::Changed)

@@ -1,6 +1,6 @@
 //! The pages of one listing.
 
-use super::bucket::Bucket;
+use super::{bucket::Bucket, drives};
 use crate::error::{self, at_source};
 use model::{Error, ErrorKind};
 use provider::api::{ListEntry, ListQuery};
@@ -22,15 +22,24 @@ pub struct Pages {
     /// A hash of the first and the last entry of each page.
     seen: BTreeSet<u64>,
     repeats: u32,
+    /// MinIO's drives are walked, and have no queries.
+    walk: Option<minio::Walk>,
 }
 
 impl Pages {
     pub fn new(query: ListQuery) -> Self {
-        Self { query: Some(query), seen: BTreeSet::new(), repeats: 0 }
+        Self { query: Some(query), seen: BTreeSet::new(), repeats: 0, walk: None }
     }
 
     /// The entries of the next page that has any.
     pub async fn next(&mut self, bucket: &Bucket) -> Result<Option<Vec<ListEntry>>, Error> {
+        if let Some(found) = &bucket.store.drives {
+            let mut walk = self.walk.take().unwrap_or_else(|| found.walk(&bucket.name));
+            let read = drives::blocking(move || (drives::next_page(&mut walk), walk));
+            let (page, walk) = read.await.map_err(drives::at_drives)?;
+            self.walk = Some(walk);
+            return Ok((!page.is_empty()).then_some(page));
+        }
         for _ in 0..MAX_EMPTY_PAGES {
             let Some(query) = self.query.take() else { return Ok(None) };
             let mut page = bucket.store.list(&bucket.name, &query).await.map_err(at_source)?;

@@ -9,7 +9,7 @@ use std::{
 };
 
 /// The number of entries that are sorted in memory.
-const RUN_ENTRIES: usize = 100_000;
+const RUN_ENTRIES: usize = 20_000;
 
 /// The number of temporary files at which they are merged into one.
 const MAX_FILES: usize = 64;

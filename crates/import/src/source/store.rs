@@ -1,6 +1,6 @@
 //! The connection to a store, and its list of buckets.
 
-use super::swift;
+use super::{drives, swift};
 use crate::{
     config::{Config, SourceLogin},
     retry::{self, SourceAccess},
@@ -35,6 +35,8 @@ pub struct Store {
     pub dialect: Dialect,
     /// The store's time at the first request, in microseconds since 1970.
     pub connected: u64,
+    /// With these, `api` is not used.
+    pub drives: Option<Arc<minio::Drives>>,
     /// `None` for the gateway, whose key is in `api` and does not change.
     access: Option<Rc<SourceAccess>>,
 }
@@ -48,7 +50,7 @@ impl Store {
             Arc::new(provider::api::Internet::from_environment()),
             Arc::new(clock),
         )?;
-        Ok(Self { api, dialect: Dialect::S3, connected: clock(), access: None })
+        Ok(Self { api, dialect: Dialect::S3, connected: clock(), drives: None, access: None })
     }
 
     /// Connects to the gateway, and checks the key.
@@ -59,6 +61,14 @@ impl Store {
 
     /// Connects to the source. With S3, it checks the credentials.
     pub async fn source(config: &Config, access: Rc<SourceAccess>) -> ApiResult<Self> {
+        if let SourceLogin::Drives { drives, .. } = &config.login {
+            let drives = Some(drives.clone());
+            return Ok(Self {
+                dialect: Dialect::Minio,
+                drives,
+                ..Self::anonymous(&config.gateway)?
+            });
+        }
         let mut store = Self { access: Some(access), ..Self::anonymous(&config.source)? };
         if let SourceLogin::Swift(_) = config.login {
             return Ok(Self { dialect: Dialect::Swift, ..store });
@@ -131,6 +141,9 @@ impl Store {
     }
 
     async fn send_once(&self, mut request: ApiRequest) -> ApiResult<ApiResponse> {
+        if let Some(found) = &self.drives {
+            return Box::pin(drives::answer(found.clone(), request)).await;
+        }
         if self.dialect == Dialect::Swift
             && let Some(SourceLogin::Swift(token)) = self.login()
         {
@@ -180,6 +193,9 @@ impl Store {
     }
 
     pub async fn buckets(&self) -> ApiResult<Vec<String>> {
+        if let Some(found) = &self.drives {
+            return found.buckets().map_err(drives::unreadable);
+        }
         let (mut names, mut marker) = (Vec::new(), String::new());
         loop {
             let (page, next) = self.bucket_page(&marker).await?;

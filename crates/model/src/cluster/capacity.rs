@@ -13,6 +13,11 @@ pub struct Capacity {
 }
 
 impl Capacity {
+    /// The bytes that a volume keeps free on a file system of this size, unless its server has a setting for that.
+    pub fn default_reserve(total: u64) -> u64 {
+        (total / 100).clamp(64 << 20, 4 << 30)
+    }
+
     /// The space of the file systems of the volumes that are not out.
     ///
     /// A chunk server divides a file system among its working volumes. Their shares are all of it, so the last share of a

@@ -5,7 +5,7 @@ use super::{
     error::{ApiError, ApiErrorKind, ApiResult},
     listing::{ListPage, ListQuery, Required, parse_page},
     request::{ApiRequest, Progress, SharedProgress},
-    response::{ApiResponse, MAX_XML_BYTES},
+    response::{ApiResponse, MAX_XML_BYTES, ResponseBody},
     throttle::Throttle,
 };
 use crate::{ProviderBody, ProviderKey, signature};
@@ -110,7 +110,9 @@ impl ApiClient {
             return Err(ApiError::new(ApiErrorKind::Body, cause));
         }
         let mut response = outcome?;
-        response.body.stall_timeout = self.stall_timeout;
+        if let ResponseBody::Http(body) = &mut response.body {
+            body.stall_timeout = self.stall_timeout;
+        }
         if response.status.is_success() {
             return Ok(response);
         }

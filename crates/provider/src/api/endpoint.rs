@@ -3,7 +3,7 @@
 use super::{
     error::{ApiError, ApiErrorKind, ApiResult},
     proxy, rejection,
-    response::{ApiResponse, ResponseBody},
+    response::{ApiResponse, HttpBody, ResponseBody},
     trust,
 };
 use crate::{ProviderBody, settings::is_safe};
@@ -211,13 +211,13 @@ impl Endpoint {
         }
         // A server may reject a request without reading its body.
         let is_reusable = head.status.is_success() || !has_body;
-        let body = ResponseBody {
+        let body = ResponseBody::Http(HttpBody {
             incoming,
             has_ended: false,
             stall_timeout: STALL_TIMEOUT,
             connection: Some(connection),
             owner: is_reusable.then_some(self),
-        };
+        });
         Ok(ApiResponse { status: head.status, headers: head.headers, body })
     }
 

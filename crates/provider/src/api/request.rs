@@ -2,6 +2,7 @@
 
 use super::{
     endpoint::Endpoint,
+    error::header_text,
     throttle::{Throttle, paced},
 };
 use crate::{ProviderBody, full_body, signature};
@@ -85,6 +86,26 @@ impl ApiRequest {
     /// `length` without an error, so a server never stores data that fail a final check.
     pub fn stream(self, length: u64, body: ByteStream) -> Self {
         Self { body: Some((length, body)), payload: "UNSIGNED-PAYLOAD".to_owned(), ..self }
+    }
+
+    /// The method; `None` after an invalid header.
+    pub fn method(&self) -> Option<&Method> {
+        self.head.method_ref()
+    }
+
+    /// The unescaped path.
+    pub fn path(&self) -> s3::Result<String> {
+        Ok(s3::query::unescape(&self.path)?.into_owned())
+    }
+
+    /// The unescaped parameters.
+    pub fn parameters(&self) -> &[(String, String)] {
+        &self.query
+    }
+
+    /// The text of a header.
+    pub fn header_value(&self, name: &str) -> Option<&str> {
+        header_text(self.head.headers_ref()?, name)
     }
 
     /// Lets the signature cover the body, which has this SHA-256.

@@ -2,7 +2,7 @@
 
 use super::{
     endpoint::{Connection, Endpoint},
-    error::{ApiError, ApiResult, header_text},
+    error::{ApiError, ApiErrorKind, ApiResult, header_text},
     request::ByteStream,
 };
 use boxed::boxed;
@@ -11,6 +11,7 @@ use futures::{StreamExt, stream};
 use http::{HeaderMap, StatusCode};
 use http_body_util::BodyExt;
 use hyper::body::{Body, Incoming};
+use parking_lot::Mutex;
 use s3::xml::XmlElement;
 use std::{fmt, io, sync::Arc, time::Duration};
 use tokio::time::timeout;
@@ -27,7 +28,13 @@ pub struct ApiResponse {
     pub(super) body: ResponseBody,
 }
 
-pub(super) struct ResponseBody {
+pub(super) enum ResponseBody {
+    Http(HttpBody),
+    /// The lock lets a response be shared between threads.
+    Local(Mutex<ByteStream>),
+}
+
+pub(super) struct HttpBody {
     pub(super) incoming: Incoming,
     pub(super) has_ended: bool,
     pub(super) stall_timeout: Duration,
@@ -36,7 +43,7 @@ pub(super) struct ResponseBody {
     pub(super) owner: Option<Arc<Endpoint>>,
 }
 
-impl Drop for ResponseBody {
+impl Drop for HttpBody {
     fn drop(&mut self) {
         if let (Some(owner), Some(connection)) = (&self.owner, self.connection.take())
             && (self.has_ended || self.incoming.is_end_stream())
@@ -47,6 +54,11 @@ impl Drop for ResponseBody {
 }
 
 impl ApiResponse {
+    /// A successful response from within this process.
+    pub fn local(headers: HeaderMap, body: ByteStream) -> Self {
+        Self { status: StatusCode::OK, headers, body: ResponseBody::Local(body.into()) }
+    }
+
     /// The text of a header.
     pub fn header(&self, name: &str) -> Option<&str> {
         header_text(&self.headers, name)
@@ -65,7 +77,14 @@ impl ApiResponse {
     /// The next bytes of the body; `None` at its end.
     #[boxed]
     pub async fn next(&mut self) -> ApiResult<Option<Bytes>> {
-        let body = &mut self.body;
+        let body = match &mut self.body {
+            ResponseBody::Http(body) => body,
+            ResponseBody::Local(bytes) => {
+                let failed =
+                    |error: io::Error| ApiError::new(ApiErrorKind::Malformed, error.to_string());
+                return bytes.get_mut().next().await.transpose().map_err(failed);
+            }
+        };
         let frame = timeout(body.stall_timeout, body.incoming.frame()).await;
         let frame = frame.map_err(|_| ApiError::stalled())?.transpose();
         let frame = frame.map_err(ApiError::interrupted)?;
