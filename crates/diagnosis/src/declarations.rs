@@ -50,7 +50,7 @@ pub fn warnings(properties: &Properties, now: u64) -> Vec<Finding> {
 }
 
 /// A report that was written while the clock was far ahead is not valid.
-fn is_valid(report: &str, now: u64) -> bool {
+pub(crate) fn is_valid(report: &str, now: u64) -> bool {
     let expiry = report.lines().next().and_then(|line| line.parse::<u64>().ok());
     let left = expiry.and_then(|expiry| expiry.checked_sub(now));
     left.is_some_and(|left| Duration::from_micros(left) < 2 * REPORT_LIFETIME)

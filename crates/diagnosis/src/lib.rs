@@ -48,6 +48,7 @@ mod speed;
 mod status;
 mod stop;
 mod survey;
+pub mod takeover;
 mod tally;
 mod voters;
 pub mod words;

@@ -62,6 +62,8 @@ pub struct Config {
     pub operator_pair: Option<Arc<Mutex<OperatorPair>>>,
     /// Signs the tokens with which the admin API acts for its callers. Without it, that API denies every call.
     pub user_tokens: Option<transport::TokenKey>,
+    /// Until this is cancelled, the store lacks some of MinIO's data, and only the probe for liveness is served.
+    pub end_of_takeover: Option<tokio_util::sync::CancellationToken>,
 }
 
 /// The user of the access key in a daemon's variables.
@@ -317,6 +319,7 @@ impl Default for Config {
             console: None,
             operator_pair: None,
             user_tokens: None,
+            end_of_takeover: None,
         }
     }
 }

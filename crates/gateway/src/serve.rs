@@ -16,7 +16,7 @@ use crate::{
     s3::{self, site::ReplicaApi},
     swift,
 };
-use ::s3::route::{MinioCall, OtherApi};
+use ::s3::route::{HealthProbe, MinioCall, OtherApi};
 use boxed::boxed;
 use futures::future::BoxFuture;
 use http::{Request, Response, StatusCode, header::ORIGIN};
@@ -138,6 +138,7 @@ pub async fn serve(
         let console = console.clone();
         async move {
             let mut response = match kind {
+                _ if awaits_takeover(&gateway, kind, &request) => takeover_response(kind),
                 ListenerKind::Swift => {
                     Box::pin(swift::route::handle(&gateway, &info, request)).await
                 }
@@ -203,4 +204,35 @@ pub async fn serve(
         }
     };
     server::serve(settings, listener, handler, shutdown, drain_timeout).await;
+}
+
+/// A 404 or a 403 for what is still to be copied would make a sync tool delete its own files.
+fn awaits_takeover(gateway: &Gateway, kind: ListenerKind, request: &Request<RequestBody>) -> bool {
+    let is_liveness_probe = || {
+        let api = OtherApi::of(
+            request.method(),
+            request.uri(),
+            request.headers(),
+            &gateway.config.s3.domains,
+        );
+        kind == ListenerKind::S3 && matches!(api, Some(OtherApi::Health(HealthProbe::Live)))
+    };
+    let end = gateway.config.end_of_takeover.as_ref();
+    end.is_some_and(|end| !end.is_cancelled()) && !is_liveness_probe()
+}
+
+fn takeover_response(kind: ListenerKind) -> Response<transport::Body> {
+    const TEXT: &str = "The server is taking over MinIO's data. Its log shows the progress.";
+    let (media_type, body) = match kind {
+        ListenerKind::S3 => (
+            "application/xml",
+            format!("<Error><Code>ServiceUnavailable</Code><Message>{TEXT}</Message></Error>"),
+        ),
+        _ => ("text/plain", format!("{TEXT}\n")),
+    };
+    let mut response = Response::new(transport::full_body(body));
+    *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
+    headers::set(response.headers_mut(), "content-type", media_type);
+    headers::set(response.headers_mut(), "retry-after", "5");
+    response
 }

@@ -5,28 +5,33 @@ use crate::config::TimeSpan;
 use clap::Args;
 use std::{ffi::OsString, path::PathBuf};
 
-/// Copy buckets, with their versions and settings, from MinIO, S3 or Swift
+/// Copy buckets, with their versions and settings, from MinIO, S3 or Swift, or from MinIO's drives
 #[derive(Debug, Args)]
 #[command(after_help = "\
 The source is only read, and can stay in use. Each run copies what has changed since the last, and
 the buckets stay read-only. Stop the source's writers, then add --finish. Differences exit with 1,
 and a bucket that fails with the code of its error.
 
+To read the drives of a stopped MinIO, name its directories. Its keys come from the variables
+MINIO_ROOT_USER, MINIO_ROOT_PASSWORD and MINIO_KMS_SECRET_KEY.
+
 Examples:
   cairn import https://minio:9000 --key-file old.toml --gateway https://cairn:9000 --users
-  cairn import https://minio:9000 --key-file old.toml --gateway https://cairn:9000 --users --finish")]
+  cairn import https://minio:9000 --key-file old.toml --gateway https://cairn:9000 --users --finish
+  cairn import /mnt/minio1 /mnt/minio2 --gateway https://cairn:9000 --users --finish")]
 pub struct ImportArgs {
-    /// S3 endpoint of the source, or its Swift storage URL
-    pub url: String,
+    /// S3 endpoint of the source, or its Swift storage URL, or the directories of a stopped MinIO
+    #[arg(value_name = "URL|DIR", required = true)]
+    pub source: Vec<String>,
     /// File with the source's S3 key, as the lines key_id = "…" and key = "…"
-    #[arg(long, value_name = "FILE", required_unless_present = "token_file")]
+    #[arg(long, value_name = "FILE")]
     pub key_file: Option<PathBuf>,
     /// File with a token, if the source is Swift
     #[arg(long, value_name = "FILE", conflicts_with_all = ["key_file", "users"])]
     pub token_file: Option<PathBuf>,
-    /// S3 endpoint of this cluster
+    /// S3 endpoint of this cluster; not needed to finish a server's takeover of these directories
     #[arg(long, value_name = "URL")]
-    pub gateway: String,
+    pub gateway: Option<String>,
     /// Account that receives the buckets and users [default: "default"]
     #[arg(long, short = 'a', env = "CAIRN_ACCOUNT", hide_env_values = true)]
     pub account: Option<OsString>,
@@ -73,8 +78,11 @@ pub struct ImportArgs {
     /// Copy versions whose ETag is not their MD5; --finish reads them again on both sides
     #[arg(long)]
     pub ignore_etags: bool,
+    /// Begin even if the buckets do not seem to fit into the free space
+    #[arg(long)]
+    pub ignore_space: bool,
     /// Maximum number of concurrent transfers
-    #[arg(long, value_name = "NUMBER", default_value_t = 16, value_parser = clap::value_parser!(u16).range(1..=512))]
+    #[arg(long, value_name = "NUMBER", default_value_t = Self::CONCURRENCY, value_parser = clap::value_parser!(u16).range(1..=512))]
     pub concurrency: u16,
     /// Region of the source, unless its responses name one
     #[arg(long, default_value = "us-east-1")]
@@ -90,4 +98,8 @@ pub struct ImportArgs {
     pub allow_http: bool,
     #[command(flatten)]
     pub access: ConnectionArgs,
+}
+
+impl ImportArgs {
+    pub const CONCURRENCY: u16 = 16;
 }

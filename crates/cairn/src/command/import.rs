@@ -1,41 +1,134 @@
 //! `cairn import`.
 
+mod estimate;
 mod printer;
+
+pub use printer::Printer;
 
 use super::common::session;
 use crate::{
     arguments::{AccountArgs, ImportArgs},
     config::read_key,
     failure::{Exit, usage},
+    minio::{
+        MinioVariables, expand_directories,
+        takeover::{self, MinioSource, Record, Records},
+    },
     output::{Output, printable},
 };
+use ::minio::Drives;
 use anyhow::Context;
 use import::{Config, Mode, SourceLogin};
-use model::AccountName;
-use printer::Printer;
+use model::{AccountName, DEFAULT_ACCOUNT};
 use provider::api::EndpointConfig;
 use std::{
     cell::RefCell,
     collections::{BTreeMap, BTreeSet},
-    path::Path,
+    path::{Path, PathBuf},
     rc::Rc,
 };
 
 pub async fn run(args: ImportArgs, output: Output) -> anyhow::Result<Exit> {
+    let directories = directories(&args)?;
+    let records = Records::new(directories.clone())?;
+    // Only the server that takes these directories over has this gateway.
+    let (gateway, is_takeover) = match args.gateway.clone() {
+        Some(gateway) => (gateway, false),
+        None => match records.read()? {
+            Some(Record::Unfinished { gateway: Some(gateway) }) => (gateway, true),
+            _ => return Err(usage!("--gateway is missing: name the S3 endpoint of this cluster")),
+        },
+    };
     let access =
         AccountArgs { access: args.access.clone(), account: args.account.clone(), cid: false };
     let (client, account) = session::open_with_account(&access, output).await?;
-    let config = config(args, account)?;
-    let printer = RefCell::new(Printer::new(output, &config));
+    let config = config(args, &directories, gateway, account)?;
+    if let SourceLogin::Drives { drives, .. } = &config.login {
+        for cause in &drives.left_out {
+            output.warning(&format!("a drive of MinIO is left out: {cause}"));
+        }
+    }
+    let printer = RefCell::new(Printer::new(output, &config, &directories));
     let result = import::run(&client, &config, &|event| printer.borrow_mut().print(event)).await;
     let mut printer = printer.into_inner();
     printer.finish(result.is_ok());
     result?;
-    match printer.failure {
-        Some(error) => Err(error.into()),
-        None if printer.differs && config.mode != Mode::AcceptDifferences => Ok(Exit::Failure),
-        None => Ok(Exit::Ok),
+    if let Some(error) = printer.failure {
+        return Err(error.into());
     }
+    if printer.differs && config.mode != Mode::AcceptDifferences {
+        return Ok(Exit::Failure);
+    }
+    let is_whole = config.mode.finishes() && config.users && config.buckets.is_empty();
+    if let (SourceLogin::Drives { drives, .. }, Some(estimate)) = (&config.login, &printer.estimate)
+        && is_takeover
+        && is_whole
+        && config.account.as_str() == DEFAULT_ACCOUNT
+    {
+        records.finish(drives, estimate)?;
+        output.note("the takeover is finished, and the server now serves its clients");
+    }
+    Ok(Exit::Ok)
+}
+
+/// MinIO's directories; none if the source is a URL.
+fn directories(args: &ImportArgs) -> anyhow::Result<Vec<PathBuf>> {
+    let has_login = args.key_file.is_some() || args.token_file.is_some();
+    match &args.source[..] {
+        [url]
+            if url.contains("://")
+                || (has_login && !Path::new(url).exists() && !url.contains('{')) =>
+        {
+            Ok(Vec::new())
+        }
+        all if all.iter().any(|source| source.contains("://")) => {
+            Err(usage!("the source is one URL, or the directories of a stopped MinIO"))
+        }
+        all => expand_directories("the source", all.iter().map(String::as_str)),
+    }
+}
+
+/// Identifies the drives in place of a URL, wherever they are mounted.
+fn source_name(drives: &Drives) -> String {
+    format!("the drives of MinIO {}", drives.id)
+}
+
+/// The settings that finish the import of all of MinIO's buckets and users.
+pub fn drives_config(source: &MinioSource, gateway: String, account: AccountName) -> Config {
+    let endpoint = |url| EndpointConfig { url, ca_file: None, allow_http: false };
+    Config {
+        source: endpoint(source_name(&source.drives)),
+        login: SourceLogin::Drives { drives: source.drives.clone(), root: source.root.clone() },
+        read_login: Rc::new(|| None),
+        requester_pays: false,
+        region: String::new(),
+        gateway: endpoint(gateway),
+        account,
+        buckets: Vec::new(),
+        hidden: BTreeMap::new(),
+        users: true,
+        discard: false,
+        reopen: false,
+        read_data: false,
+        accepted: BTreeSet::new(),
+        public: BTreeSet::new(),
+        mode: Mode::Finish,
+        concurrency: ImportArgs::CONCURRENCY.into(),
+        ignore_etags: false,
+        ignores_space: false,
+        count_wait: None,
+    }
+}
+
+fn open_drives(directories: &[PathBuf], key_file: Option<&Path>) -> anyhow::Result<SourceLogin> {
+    let mut variables = MinioVariables::new(std::env::vars_os());
+    variables.read_files()?;
+    let drives = takeover::open_drives(directories, &mut variables)?;
+    let root = match key_file {
+        Some(file) => Some(read_key(file).map_err(|why| usage!("{why}"))?),
+        None => variables.root_key()?,
+    };
+    Ok(SourceLogin::Drives { drives, root })
 }
 
 fn read_login(file: &Path, is_token: bool) -> anyhow::Result<SourceLogin> {
@@ -45,10 +138,24 @@ fn read_login(file: &Path, is_token: bool) -> anyhow::Result<SourceLogin> {
     })
 }
 
-fn config(args: ImportArgs, account: AccountName) -> anyhow::Result<Config> {
+fn config(
+    args: ImportArgs,
+    directories: &[PathBuf],
+    gateway: String,
+    account: AccountName,
+) -> anyhow::Result<Config> {
     let is_token = args.token_file.is_some();
-    let file = args.token_file.or(args.key_file).unwrap_or_default();
-    let login = read_login(&file, is_token)?;
+    let file = args.token_file.or(args.key_file);
+    let login = match (directories, &file) {
+        ([], Some(file)) => read_login(file, is_token)?,
+        ([], None) => return Err(usage!("a URL needs --key-file, or for Swift --token-file")),
+        _ => open_drives(directories, file.as_deref())?,
+    };
+    let url = match &login {
+        SourceLogin::Drives { drives, .. } => source_name(drives),
+        _ => args.source.concat(),
+    };
+    let file = file.unwrap_or_default();
     // A pipe can be read only once, and a file is empty while it is rewritten.
     let read_again = move || {
         let has_content = file.metadata().is_ok_and(|found| found.is_file() && found.len() > 0);
@@ -64,12 +171,12 @@ fn config(args: ImportArgs, account: AccountName) -> anyhow::Result<Config> {
     }
     let endpoint = |url, ca_file| EndpointConfig { url, ca_file, allow_http: args.allow_http };
     Ok(Config {
-        source: endpoint(args.url, args.ca_file),
+        source: endpoint(url, args.ca_file),
         login,
         read_login: Rc::new(read_again),
         requester_pays: args.requester_pays,
         region: args.region,
-        gateway: endpoint(args.gateway, args.gateway_ca_file),
+        gateway: endpoint(gateway, args.gateway_ca_file),
         account,
         buckets,
         hidden: args.also.as_deref().map(read_hidden).transpose()?.unwrap_or_default(),
@@ -87,6 +194,7 @@ fn config(args: ImportArgs, account: AccountName) -> anyhow::Result<Config> {
         },
         concurrency: args.concurrency.into(),
         ignore_etags: args.ignore_etags,
+        ignores_space: args.ignore_space,
         count_wait: args.count_wait.map(|wait| wait.0),
     })
 }

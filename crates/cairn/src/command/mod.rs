@@ -9,7 +9,7 @@ mod apply;
 mod auth;
 mod common;
 mod data;
-mod import;
+pub mod import;
 mod kms;
 mod manual;
 mod ready;

@@ -209,6 +209,7 @@ impl GatewaySection {
             // Set later: these need the cluster's keys.
             console: None,
             user_tokens: None,
+            end_of_takeover: None,
             // Set later, from the declarations.
             operator_pair: None,
             // The port is filled in once the listener is bound.

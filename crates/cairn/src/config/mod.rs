@@ -51,8 +51,8 @@ pub use remote_volume::read_key;
 pub use s3::{NewBucketFlags, S3Flags};
 pub use section::ArgExt;
 pub use store_path::{
-    MINIO_MARKER, MOVED_PORT_FILE, MinioStore, has_minio_data, is_store, moved_address,
-    reject_minio_data, store_directory,
+    MINIO_MARKER, MOVED_PORT_FILE, MinioStore, is_store, moved_address, reject_minio_data,
+    store_directory,
 };
 pub use units::{ByteSize, RateSetting, TimeSpan};
 pub use validate::{base_url, check_path};

@@ -158,18 +158,14 @@ fn is_file(path: &Path) -> anyhow::Result<bool> {
     }
 }
 
-pub fn has_minio_data(directory: &Path) -> bool {
-    directory.join(".minio.sys").exists()
-}
-
 /// A compose file that is changed from MinIO still mounts MinIO's data, and an empty store beside it would look like
 /// a loss of that data.
 pub fn reject_minio_data(data: &Path) -> anyhow::Result<()> {
-    if has_minio_data(data) && !is_store(&store_directory(data)?)? {
+    if ::minio::has_data(data) && !is_store(&store_directory(data)?)? {
         return Err(usage!(
-            "{} has MinIO's data, which Cairn cannot read and has not changed. Give Cairn an empty \
-             directory or a new volume. To keep the objects, run MinIO on the old one and import \
-             them: see `cairn import --help`, and install/move-from-minio.md in the manual",
+            "{} has MinIO's data, which Cairn has not changed. To take it over, start this program \
+             under the name `minio`: see install/move-from-minio.md in the manual. Or give Cairn an \
+             empty directory, and see `cairn import --help`",
             data.display()
         ));
     }

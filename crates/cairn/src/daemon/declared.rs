@@ -156,18 +156,7 @@ impl Declared {
             self.publish(client, &[]).await;
             return Ok(());
         }
-        let options = PlanOptions {
-            confirmed: Vec::new(),
-            private_buckets: gateway.s3.private_buckets,
-            ignore_public_acls: gateway.s3.ignore_public_acls,
-        };
-        let run = StartRun {
-            client: client.clone(),
-            options,
-            // Stored digests depend on this key. With another, revoked secrets would count as new.
-            cluster_key: keys.daemon.reveal_former(),
-            role: self.role,
-        };
+        let run = self.start_run(client, keys, gateway);
         let deadline = Instant::now() + RETRY_TIMEOUT;
         let mut outcome = self.attempt(&run, is_new_store).await;
         while let Some(error) = outcome.transient_failure()
@@ -197,6 +186,32 @@ impl Declared {
             self.is_unfinished.notify_one();
         }
         Ok(())
+    }
+
+    fn start_run(&self, client: &Client, keys: &Keys, gateway: &gateway::Config) -> StartRun {
+        let options = PlanOptions {
+            confirmed: Vec::new(),
+            private_buckets: gateway.s3.private_buckets,
+            ignore_public_acls: gateway.s3.ignore_public_acls,
+        };
+        StartRun {
+            client: client.clone(),
+            options,
+            // Stored digests depend on this key. With another, revoked secrets would count as new.
+            cluster_key: keys.daemon.reveal_former(),
+            role: self.role,
+        }
+    }
+
+    /// Applies only the key of the variables, so that an import finds MinIO's root user, and none of the buckets.
+    pub async fn apply_key(
+        &self,
+        client: &Client,
+        keys: &Keys,
+        gateway: &gateway::Config,
+    ) -> anyhow::Result<()> {
+        let run = self.start_run(client, keys, gateway);
+        run.remember(&Box::pin(run.apply(&self.key_pair, true)).await?).await
     }
 
     /// After a failure, the next renewal of the secrets tries again.
@@ -352,7 +367,12 @@ impl Outcome {
     }
 }
 
-async fn store_report(client: &Client, key: String, unapplied: &[String]) -> anyhow::Result<()> {
+/// Replaces a report in the system account, or removes it if it has no lines.
+pub async fn store_report(
+    client: &Client,
+    key: String,
+    unapplied: &[String],
+) -> anyhow::Result<()> {
     let system: AccountName = SYSTEM_ACCOUNT.parse()?;
     if !unapplied.is_empty() {
         client.create_account(&system).await?;

@@ -7,12 +7,14 @@ use crate::{
 };
 use anyhow::Context;
 use client::Client;
+use futures::future::OptionFuture;
 use gateway::{Config, Gateway, GatewayEnv, Handlers, ListenerKind};
 use std::time::Duration;
 use tokio::{
     net::TcpListener,
     task::{JoinHandle, JoinSet},
 };
+use tokio_util::sync::CancellationToken;
 use transport::Keys;
 
 /// How long the last report of used access keys may delay a shutdown.
@@ -255,18 +257,10 @@ impl GatewayTasks {
         }
         for (api, listener) in self.listeners {
             let stopped = Box::pin(stop.wait());
-            let console = (api == ListenerKind::Console).then(console::handler);
-            let handlers = Handlers {
-                iam: iam::handle,
-                admin: operate::api::handle,
-                minio_admin: iam::minio::handle,
-                replica_api: sites::REPLICA_API,
-                console,
-            };
             tasks.spawn(gateway::serve_tcp(
                 gateway.clone(),
                 api,
-                handlers,
+                handlers(api),
                 listener,
                 stopped,
                 stop.drain,
@@ -284,6 +278,13 @@ impl GatewayTasks {
         if self.runs_jobs {
             // The metadata nodes record the progress of jobs, so jobs can be cancelled at any point.
             let jobs = jobs::run(gateway.clone(), name.clone(), sites::jobs(gateway.clone()));
+            let end_of_takeover = self.settings.end_of_takeover.clone();
+            let jobs = async move {
+                // A lifecycle rule must not change a bucket that may be compared again.
+                OptionFuture::from(end_of_takeover.as_ref().map(CancellationToken::cancelled))
+                    .await;
+                jobs.await
+            };
             let stopped = stop.wait();
             tasks.spawn(async move {
                 tokio::select! {
@@ -299,6 +300,17 @@ impl GatewayTasks {
                 None => finished.await,
             }
         })
+    }
+}
+
+/// The APIs beside the gateway's own on a listener.
+pub fn handlers(api: ListenerKind) -> Handlers {
+    Handlers {
+        iam: iam::handle,
+        admin: operate::api::handle,
+        minio_admin: iam::minio::handle,
+        replica_api: sites::REPLICA_API,
+        console: (api == ListenerKind::Console).then(console::handler),
     }
 }
 

@@ -46,7 +46,7 @@ use crate::{
     apply::{VariableSource, minio_warnings},
     arguments::{ChunkArgs, CommonArgs, GatewayArgs, GlobalArgs, MetaArgs, ServerArgs},
     config::{self, MinioStore, SettingsFile, VariableUse},
-    minio::{MinioArgs, MinioStart, MinioVariables},
+    minio::{MinioArgs, MinioStart, MinioVariables, takeover::Takeover},
     output::Output,
 };
 use anyhow::Context;
@@ -129,7 +129,7 @@ fn load_minio_server(
     args: &mut ServerArgs,
     file: SettingsFile,
     variables: &VariableUse,
-) -> anyhow::Result<(config::ServerSettings, Declared)> {
+) -> anyhow::Result<(config::ServerSettings, Declared, Option<Takeover>)> {
     let environment = MinioVariables::new(std::env::vars_os());
     let mut start = MinioStart::translate(minio, environment, &file, args)?;
     let config = config::ServerSettings::new(args.clone(), file);
@@ -147,7 +147,7 @@ fn load_minio_server(
     config.listeners.may_move_console = true;
     config.listeners.is_console_explicit = start.is_console_explicit;
     start.write_runtime_files(&config);
-    Ok((config, declared))
+    Ok((config, declared, start.takeover))
 }
 
 /// `cairn server`, or `minio server`.
@@ -164,22 +164,26 @@ pub async fn server(
     let given = args.clone();
     let mut open = |file| {
         args = given.clone();
-        let (mut config, declared) = match minio {
+        let (mut config, declared, takeover) = match minio {
             Some(minio) => load_minio_server(minio, &mut args, file, variables)?,
-            None => load_server(&args, file, variables)?,
+            None => {
+                let (config, declared) = load_server(&args, file, variables)?;
+                (config, declared, None)
+            }
         };
         listen::fix_ports_of_member(&mut config);
         if declared.has_s3_key {
             config.listeners.require_s3();
         }
-        let data = server::open_store(&mut config, &declared)?;
-        anyhow::Ok((config, declared, data))
+        let data = server::open_store(&mut config, &declared, takeover.as_ref())?;
+        anyhow::Ok((config, declared, data, takeover))
     };
-    let (mut config, mut declared, mut data) = open(file)?;
+    let (mut config, mut declared, mut data, mut takeover) = open(file)?;
     if Box::pin(copies::take_over_if_needed(&mut config, &data)).await? {
         // The files that have come back decide some of the settings.
         drop(data);
-        (config, declared, data) = open(SettingsFile::load(given.common.config.as_deref())?)?;
+        (config, declared, data, takeover) =
+            open(SettingsFile::load(given.common.config.as_deref())?)?;
     }
     let reload = VolumeReloader::new(move || {
         config::ServerSettings::volumes(
@@ -187,7 +191,7 @@ pub async fn server(
             SettingsFile::load(args.common.config.as_deref())?,
         )
     })?;
-    Box::pin(server::run(config, declared, data, reload, output)).await
+    Box::pin(server::run(config, declared, data, takeover, reload, output)).await
 }
 
 /// `cairn meta`.

@@ -1,5 +1,7 @@
 //! `cairn server`: every role in one process, over one data directory.
 
+mod takeover;
+
 use super::{
     alerts::Alerts,
     audit_log::DaemonAudit,
@@ -23,7 +25,10 @@ use super::{
 };
 use crate::{
     config::{ServerSettings, reject_minio_data},
-    minio,
+    minio::{
+        self,
+        takeover::{Record, Takeover, reject_unfinished},
+    },
     output::Output,
     secret::ShareKeeper,
 };
@@ -43,6 +48,7 @@ use std::{
     time::Duration,
 };
 use tokio::sync::Notify;
+use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
 use transport::{App, Connect, Health, HttpPool, LocalConnector, OlderCallers};
 
@@ -50,12 +56,24 @@ use transport::{App, Connect, Health, HttpPool, LocalConnector, OlderCallers};
 const VOLUMES_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Makes the last checks that must precede the first write, and locks the data directory.
-pub fn open_store(config: &mut ServerSettings, declared: &Declared) -> anyhow::Result<DataDir> {
+pub fn open_store(
+    config: &mut ServerSettings,
+    declared: &Declared,
+    takeover: Option<&Takeover>,
+) -> anyhow::Result<DataDir> {
     if config.listeners.console_key_is_operator {
         config.gateway.operator_pair = Some(declared.operator_pair()?);
     }
     reject_minio_data(&config.data)?;
+    if takeover.is_none() {
+        reject_unfinished(&config.data)?;
+    }
     let data = DataDir::open(&config.data)?;
+    // Before the store exists, so that no start can take a partial copy for the whole.
+    if let Some(Takeover { records, source: Some(_) }) = takeover {
+        records.write(&Record::Unfinished { gateway: None })?;
+        config.gateway.end_of_takeover = Some(CancellationToken::new());
+    }
     data.restore_private_modes(&["secret", Credentials::FILE]);
     minio::prepare_store(config);
     Ok(data)
@@ -66,6 +84,7 @@ pub async fn run(
     mut config: ServerSettings,
     declared: Declared,
     data: DataDir,
+    takeover: Option<Takeover>,
     reload: VolumeReloader,
     output: Output,
 ) -> anyhow::Result<()> {
@@ -228,6 +247,7 @@ pub async fn run(
             error = volumes::heartbeat_failure(&mut heartbeats) => error,
             never = reload.serve(&server, &directory) => never,
             never = Box::pin(declared.watch()) => never,
+            never = Box::pin(takeover::report(takeover.as_ref(), &client)) => never,
             never = replacement::run(&server, &directory) => never,
             never = Box::pin(share_keeper.run(&client)) => never,
             never = Box::pin(volumes::trial::remove_when_drained(&server, &client)) => never,
@@ -305,7 +325,12 @@ pub async fn run(
         }
         operator::save_urls(gateway_tasks.console_link_url(), gateway_tasks.s3_link_url(), &file);
         let apply = async |is_new| declared.apply(&client, &keys, &config.gateway, is_new).await;
-        Box::pin(apply_declarations(&data, is_new_store, apply)).await?;
+        let to_take_over =
+            takeover.as_ref().and_then(|it| Some((&it.records, it.source.as_ref()?)));
+        match to_take_over {
+            Some(_) => Box::pin(declared.apply_key(&client, &keys, &config.gateway)).await?,
+            None => Box::pin(apply_declarations(&data, is_new_store, apply)).await?,
+        }
         OptionFuture::from(node.map(Node::await_first_copies)).await;
         // Fetch the map after the upgrade: the gateway's client takes the inline size limit from it.
         let map = client.cluster().map().await;
@@ -315,10 +340,19 @@ pub async fn run(
             None => gateway::GatewayEnv::with_cluster_time(&client),
         };
         if !gateway_tasks.is_disabled() {
-            let gateway = gateway_tasks.gateway(client.clone(), &keys, seams);
+            let gateway = gateway_tasks.gateway(client.clone(), &keys, seams.clone());
             gateway.wait_for_level().await;
             served_gateway.get_or_init(|| gateway.clone());
             *gateway_handle.lock() = Some(gateway_tasks.start(&gateway, &stop));
+        }
+        if let Some((records, source)) = to_take_over {
+            let settings =
+                gateway::Config { tls: None, end_of_takeover: None, ..config.gateway.clone() };
+            let own = gateway::Gateway::new(settings, client.clone(), keys.gateway.clone(), seams);
+            Box::pin(takeover::run(records, source, &client, own, config.secret.is_some())).await?;
+            // The imported store is not new: no declaration may undo one of MinIO's restrictions.
+            Box::pin(apply(false)).await?;
+            config.gateway.end_of_takeover.iter().for_each(CancellationToken::cancel);
         }
         let mut ready = ReadyReport::new("server", address.clone(), data.path().to_path_buf());
         ready.declared_key = Box::pin(declared.working_access_key(&client)).await;

@@ -73,7 +73,7 @@ pub(super) fn of_directories(
     in_use: &[PathBuf],
 ) -> Result<Vec<DeclaredBucket>> {
     let mut buckets = Vec::new();
-    if data.store == data.path || !data.path.exists() {
+    if data.store == data.path || !data.path.exists() || ::minio::has_data(&data.path) {
         return Ok(buckets);
     }
     let failed = || format!("cannot list {}", data.path.display());

@@ -2,10 +2,7 @@
 
 use super::{arguments::MinioArgs, variables::MinioVariables};
 use crate::{
-    config::{
-        MAX_EXPANDED, VolumeSpec, check_path, expand_volumes, has_minio_data, is_store,
-        reject_minio_data, store_directory,
-    },
+    config::{MAX_EXPANDED, VolumeSpec, check_path, expand_volumes, is_store, store_directory},
     failure::usage,
 };
 use anyhow::Result;
@@ -36,7 +33,6 @@ pub(super) struct DataDirectory {
 
 impl DataDirectory {
     pub fn inspect(path: PathBuf) -> Result<Self> {
-        reject_minio_data(&path)?;
         let found = store_directory(&path)?;
         let is_new = !is_store(&found)?;
         let store =
@@ -47,7 +43,6 @@ impl DataDirectory {
     /// The metadata is on the disk that has the newest. If that disk is lost, the start takes a copy over to
     /// the first disk that works and has a volume of the store. A late mount would hide what an empty mount point got.
     pub fn inspect_disks(disks: Vec<PathBuf>) -> Result<Self> {
-        disks.iter().try_for_each(|disk| reject_minio_data(disk))?;
         let mut found: Vec<_> =
             disks.iter().filter_map(|disk| Self::inspect(disk.clone()).ok()).collect();
         reject_two_stores(&found)?;
@@ -71,6 +66,11 @@ impl DataDirectory {
         }
         let chosen = Self::inspect(path.clone())?;
         Ok(Self { is_new: chosen.is_new && !has_volume, disks, ..chosen })
+    }
+
+    /// The directories as the start names them.
+    pub fn all(&self) -> Vec<PathBuf> {
+        if self.disks.is_empty() { vec![self.path.clone()] } else { self.disks.clone() }
     }
 
     fn metadata(&self) -> PathBuf {
@@ -133,7 +133,8 @@ pub(super) fn named(minio: &MinioArgs, variables: &mut MinioVariables) -> Result
     Ok(in_variable)
 }
 
-fn expand<'a>(origin: &str, words: impl Iterator<Item = &'a str>) -> Result<Vec<PathBuf>> {
+/// Expands the ranges in directories, such as `/data{1...4}`. Errors name `origin`.
+pub fn expand<'a>(origin: &str, words: impl Iterator<Item = &'a str>) -> Result<Vec<PathBuf>> {
     let mut paths = Vec::new();
     for word in words {
         if word.contains("://") {
@@ -199,7 +200,7 @@ pub(super) fn choose<'a>(candidates: &[&'a Path], mountinfo: &str) -> Option<&'a
     let is_mounted = |path: &Path| mount_points(mountinfo).any(|point| path.starts_with(point));
     let with_store = candidates.iter().find(|path| has_store(path));
     with_store
-        .or_else(|| candidates.iter().find(|path| has_minio_data(path)))
+        .or_else(|| candidates.iter().find(|path| ::minio::has_data(path)))
         .or_else(|| candidates.iter().find(|path| is_mounted(path)))
         .copied()
 }

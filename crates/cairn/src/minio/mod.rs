@@ -13,11 +13,13 @@ mod layout;
 mod runtime_files;
 mod settings;
 mod store_files;
+pub mod takeover;
 #[cfg(test)]
 mod tests;
 mod variables;
 
 pub use arguments::MinioArgs;
+pub use directory::expand as expand_directories;
 pub use store_files::{mark_store, prepare_store};
 pub use variables::MinioVariables;
 
@@ -28,6 +30,7 @@ use crate::{
 };
 use directory::DataDirectory;
 use std::path::PathBuf;
+use takeover::Takeover;
 
 /// The image whose way of starting is used.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -43,6 +46,7 @@ pub struct MinioStart {
     pub source: VariableSource,
     /// The settings cannot tell, because they get MinIO's default as a flag.
     pub is_console_explicit: bool,
+    pub takeover: Option<Takeover>,
     directory: DataDirectory,
     certificate: Option<PathBuf>,
 }
@@ -56,8 +60,7 @@ impl MinioStart {
         args: &mut ServerArgs,
     ) -> anyhow::Result<Self> {
         minio.check_unsupported()?;
-        variables.read_env_file()?;
-        variables.choose_key_files();
+        variables.read_files()?;
         variables.reject_unsupported()?;
         let named = directory::named(minio, &mut variables)?;
         let image = if named.is_empty() { Image::Bitnami } else { Image::Minio };
@@ -83,14 +86,18 @@ impl MinioStart {
         let buckets = buckets::of_variable(&mut variables, image)?;
         let certificate = args.http.tls_cert.clone().or_else(|| file.gateway.tls_cert.clone());
         let source = VariableSource { key, buckets };
-        Ok(Self { variables, source, is_console_explicit, directory, certificate })
+        let takeover = Takeover::inspect(directory.all(), directory.is_new, &mut variables)?;
+        Ok(Self { variables, source, is_console_explicit, takeover, directory, certificate })
     }
 
     /// Declares a bucket for each empty directory beside the store.
     pub fn add_directories(&mut self, config: &ServerSettings) -> anyhow::Result<()> {
         let volumes = config.chunk.volumes.iter().map(|volume| volume.path.clone());
         let files = [&self.certificate, &config.apply, &config.secret];
-        let in_use: Vec<_> = volumes.chain(files.into_iter().flatten().cloned()).collect();
+        let mut in_use: Vec<_> = volumes.chain(files.into_iter().flatten().cloned()).collect();
+        // MinIO's directory of an empty bucket must not bring that bucket back after its deletion.
+        let taken_over = self.takeover.iter().flat_map(|takeover| takeover.records.buckets());
+        in_use.extend(taken_over.map(|bucket| self.directory.path.join(bucket)));
         self.source.buckets.extend(buckets::of_directories(&self.directory, &in_use)?);
         Ok(())
     }

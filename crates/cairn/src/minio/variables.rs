@@ -5,6 +5,7 @@ use crate::{
     apply::{KeyVariables, cleaned, read_text},
     failure::usage,
 };
+use provider::ProviderKey;
 use std::{
     collections::{BTreeMap, BTreeSet},
     ffi::OsString,
@@ -23,6 +24,11 @@ const KEYS: [KeyVariables; 3] = [
 
 /// The values that MinIO's image gives to the `_FILE` variables of the keys.
 const IMAGE_KEY_FILES: [&str; 2] = ["access_key", "secret_key"];
+
+/// The words in the names of those stored settings that turn a feature on. The others have values by default.
+const SWITCHES: [&str; 4] = ["_ENABLE", "_SERVER_ADDR", "_URL", "_ROOT_ACCESS"];
+
+const ROOT_ACCESS: &str = "MINIO_API_ROOT_ACCESS";
 
 /// A feature without which the store would be less protected than its operator believes.
 struct Unsupported {
@@ -123,8 +129,15 @@ impl MinioVariables {
         self.values.remove(name);
     }
 
+    /// Takes the files into account that some variables name.
+    pub fn read_files(&mut self) -> anyhow::Result<()> {
+        self.read_env_file()?;
+        self.choose_key_files();
+        Ok(())
+    }
+
     /// Adds the variables in `MINIO_CONFIG_ENV_FILE`. As in MinIO, they override the environment.
-    pub(super) fn read_env_file(&mut self) -> anyhow::Result<()> {
+    fn read_env_file(&mut self) -> anyhow::Result<()> {
         const NAME: &str = "MINIO_CONFIG_ENV_FILE";
         let Some(path) = self.read(NAME) else { return Ok(()) };
         // MinIO's image sets the variable, and has no such file.
@@ -153,7 +166,7 @@ impl MinioVariables {
     /// As in MinIO, a key's `_FILE` variable overrides the plain one. A missing or empty file is ignored only if the
     /// plain one is set, or MinIO's image has set the name: otherwise a forgotten pair would replace the real key. The
     /// warnings omit the path, which may be a secret in the wrong place.
-    pub(super) fn choose_key_files(&mut self) {
+    fn choose_key_files(&mut self) {
         for name in key_names() {
             let file_name = format!("{name}_FILE");
             let Some(path) = self.file_of(&file_name) else { continue };
@@ -218,7 +231,7 @@ impl MinioVariables {
                 ));
             }
         }
-        if !self.is_on("MINIO_API_ROOT_ACCESS")? {
+        if !self.is_on(ROOT_ACCESS)? {
             lines.push(
                 "Cairn cannot start with a disabled root key. Remove MINIO_API_ROOT_ACCESS, or run \
                  `cairn server`, which needs no such key"
@@ -226,6 +239,61 @@ impl MinioVariables {
             );
         }
         if lines.is_empty() { Ok(()) } else { Err(usage!("{}", lines.join("\n"))) }
+    }
+
+    /// Applies the same refusals to the settings on MinIO's drives. As in MinIO, a variable overrides its setting.
+    pub(super) fn reject_stored(&self, mut stored: BTreeMap<String, String>) -> anyhow::Result<()> {
+        stored.retain(|name, _| SWITCHES.iter().any(|word| name.contains(word)));
+        stored.extend(self.values.clone());
+        let mut all =
+            Self::new(stored.into_iter().map(|(name, value)| (name.into(), value.into())));
+        let mut lines = Vec::new();
+        for unsupported in &UNSUPPORTED {
+            let found = all.values.keys().filter(|name| unsupported.has(name) && !all.is_off(name));
+            if let Some(names) = listed(found) {
+                let Unsupported { feature, remedy, .. } = unsupported;
+                lines.push(format!(
+                    "MinIO's drives have settings for {feature}, which Cairn cannot take over. To \
+                     start without them, set {names} to off, and {remedy}"
+                ));
+            }
+        }
+        if !all.is_on(ROOT_ACCESS)? {
+            lines.push(format!(
+                "MinIO's drives have a setting that disables the root key, which Cairn cannot take \
+                 over. To start with an enabled one, set {ROOT_ACCESS} to on"
+            ));
+        }
+        if lines.is_empty() { Ok(()) } else { Err(usage!("{}", lines.join("\n"))) }
+    }
+
+    /// A secret from a variable, or else from the file in its `_FILE` twin. MinIO's image names files that need not exist.
+    fn secret(&self, name: &str) -> anyhow::Result<Option<String>> {
+        let file_name = format!("{name}_FILE");
+        match self.file_of(&file_name).filter(|path| path.exists()) {
+            Some(path) if !self.values.contains_key(name) => {
+                let text = read_text(&path).map_err(|error| usage!("{file_name}: {error:#}"))?;
+                Ok(Some(text.trim().to_owned()))
+            }
+            _ => Ok(self.values.get(name).cloned()),
+        }
+    }
+
+    /// The key with which MinIO has encrypted its settings and objects.
+    pub(super) fn master_key(&mut self) -> anyhow::Result<Option<String>> {
+        const NAME: &str = "MINIO_KMS_SECRET_KEY";
+        self.translated.extend([NAME.to_owned(), format!("{NAME}_FILE")]);
+        self.secret(NAME)
+    }
+
+    /// The key of MinIO's root user.
+    pub fn root_key(&self) -> anyhow::Result<Option<ProviderKey>> {
+        for names in KEYS {
+            if let Some((key_id, key)) = self.secret(names.id)?.zip(self.secret(names.secret)?) {
+                return Ok(Some(ProviderKey { key_id, key, token: None }));
+            }
+        }
+        Ok(None)
     }
 
     /// The variables that have the key. The halves of different pairs are never combined.

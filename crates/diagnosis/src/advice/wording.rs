@@ -341,6 +341,19 @@ impl Finding {
                     .urgent_step(renew_certificate_step(path))
                     .impact(Impact::Connections)
             }
+            Self::TakeoverUnfinished {} => {
+                Wording::new("minio", "clients get 503, because the takeover of MinIO's data is not finished")
+                    .step("read the server's log: it has the progress, or says what the takeover waits for")
+            }
+            Self::MinioFiles { bytes, script } => {
+                let text = format!(
+                    "MinIO's files still take about {}, and keep its secrets and the objects that you delete",
+                    format_bytes(*bytes)
+                );
+                let script = model::text::shell_word(script);
+                Wording::new("minio", text)
+                    .step(format!("once you will not go back to MinIO, remove them with `sh {script}`"))
+            }
             Self::DeclarationsUnapplied { daemon, declarations } => {
                 let text = format!("{daemon} has not applied all its declarations: {}", declarations.join("; "));
                 Wording::new("apply", text).step(text!(

@@ -144,6 +144,8 @@ findings! {
     DeclarationsUnapplied = "declarations_unapplied", Problem, Warnings, Step {
         daemon: String, declarations: Vec<String>
     }
+    /// A server copies MinIO's data, or waits for an operator to finish that.
+    TakeoverUnfinished = "takeover_unfinished", Problem, Warnings, Step {}
 
     /// The objects of a policy do not survive the loss of one of `hosts`, for lack of volumes elsewhere. They would with
     /// `add_disks` in existing hosts, and `add_hosts` new ones.
@@ -263,6 +265,8 @@ findings! {
     /// Some records could not be read, so the report may lack findings.
     NotChecked = "not_checked", Warning, Warnings, NoStep { what: Vec<&'static str> }
 
+    /// After a takeover, MinIO's files take about this space, until the script at this path removes them.
+    MinioFiles = "minio_files", Planned, Warnings, Step { bytes: u64, script: String }
     /// The role of this site for mirrored accounts. At a replica, a source has been silent for up to `silent_seconds`.
     SiteRole = "site_role", Note, Warnings, NoStep { role: MirrorRole, accounts: Vec<AccountName>, silent_seconds: Option<u64> }
     /// A metadata node supports a higher feature level than the cluster has.

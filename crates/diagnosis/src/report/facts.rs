@@ -41,7 +41,7 @@ pub struct Records {
     pub keys: Vec<AccessKey>,
     /// The replica sets.
     pub sets: SetsReport,
-    /// From [`crate::declarations::warnings`].
+    /// From [`crate::declarations::warnings`] and [`crate::takeover::finding`].
     pub declarations: Vec<Finding>,
     /// The next step of an unfinished recovery.
     pub recovery: Option<RecoveryStep>,

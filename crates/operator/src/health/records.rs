@@ -152,7 +152,8 @@ async fn all_jobs(client: &Client) -> Result<Vec<Job>, Error> {
     }
 }
 
-/// The declarations that daemons could not apply. `now` is the cluster's time, or 0 if the survey lacks it.
+/// The declarations that daemons could not apply, and the state of a takeover.
+/// `now` is the cluster's time, or 0 if the survey lacks it.
 async fn declarations(client: &Client, mut now: u64) -> Result<Vec<Finding>, Error> {
     let account = match client.show_account(&model::SYSTEM_ACCOUNT.parse()?).await {
         Err(Error::NoSuchAccount(_)) => return Ok(Vec::new()),
@@ -161,5 +162,7 @@ async fn declarations(client: &Client, mut now: u64) -> Result<Vec<Finding>, Err
     if now == 0 && !account.properties.is_empty() {
         now = Cluster::of(client).clock().await?.time;
     }
-    Ok(diagnosis::declarations::warnings(&account.properties, now))
+    let mut findings = diagnosis::declarations::warnings(&account.properties, now);
+    findings.extend(diagnosis::takeover::finding(&account.properties, now));
+    Ok(findings)
 }

@@ -1,20 +1,24 @@
 //! The output of `cairn import`.
 
+use super::estimate::{Forecast, shortage_lines};
 use crate::{
     command::common::unworkable,
+    minio::takeover::as_words,
     output::{
         self, Output, printable,
         words::{format_bytes, format_count, format_duration, format_number},
     },
 };
 use import::{
-    BucketReport, BucketState, Config, Event, Mode, Phase, user_difference_id, users::UsersReport,
+    BucketReport, BucketState, Config, Estimate, Event, Mode, Phase, user_difference_id,
+    users::UsersReport,
 };
 use indicatif::ProgressBar;
 use serde::Serialize;
 use std::{
     collections::BTreeSet,
     io,
+    path::PathBuf,
     time::{Duration, Instant},
 };
 
@@ -27,7 +31,15 @@ const MAX_PRINTED: usize = 100;
 /// Prints the events of an import, and remembers its outcome.
 pub struct Printer<'a> {
     output: Output,
+    /// Whether all goes to the log of a daemon instead.
+    is_log: bool,
     config: &'a Config,
+    /// MinIO's drives, if they are the source.
+    directories: &'a [PathBuf],
+    forecast: Option<Forecast>,
+    pub estimate: Option<Estimate>,
+    /// The ids of the differences that were not accepted.
+    pub unaccepted_ids: Vec<String>,
     /// The progress line on a terminal.
     line: Option<ProgressBar>,
     printed_at: Instant,
@@ -54,9 +66,14 @@ struct UsersLine<'a> {
 }
 
 impl<'a> Printer<'a> {
-    pub fn new(output: Output, config: &'a Config) -> Self {
+    pub fn new(output: Output, config: &'a Config, directories: &'a [PathBuf]) -> Self {
         Self {
             output,
+            is_log: false,
+            directories,
+            forecast: None,
+            estimate: None,
+            unaccepted_ids: Vec::new(),
             config,
             line: None,
             printed_at: Instant::now(),
@@ -70,10 +87,40 @@ impl<'a> Printer<'a> {
         }
     }
 
+    pub fn for_log(config: &'a Config, directories: &'a [PathBuf]) -> Self {
+        Self { is_log: true, ..Self::new(Output { json: false }, config, directories) }
+    }
+
+    fn note(&self, text: &str) {
+        if self.is_log { tracing::info!("{text}") } else { self.output.note(text) }
+    }
+
+    fn warn(&self, text: &str) {
+        if self.is_log {
+            text.lines().for_each(|line| tracing::warn!("{line}"));
+        } else {
+            self.output.warning(text);
+        }
+    }
+
+    /// Prints a result. A quiet log has only those with a difference.
+    fn show(&self, value: &impl Serialize, text: String, differs: bool) -> io::Result<()> {
+        if !self.is_log {
+            return self.output.show(value, |_| text);
+        }
+        if differs {
+            self.warn(&text)
+        } else {
+            text.lines().for_each(|line| self.note(line))
+        }
+        Ok(())
+    }
+
     pub fn print(&mut self, event: Event) {
         let result = match event {
             Event::Progress(report) => return self.progress(report),
             Event::Waiting(reason) => return self.waiting(reason),
+            Event::Estimate(estimate) => return self.begin(estimate),
             Event::Bucket(report) => self.bucket(report),
             Event::Users(report) => self.users(report),
         };
@@ -83,22 +130,38 @@ impl<'a> Printer<'a> {
     /// Prints the last lines.
     pub fn finish(&mut self, has_succeeded: bool) {
         self.clear();
-        if has_succeeded && self.buckets == 0 {
-            self.output.note("note: the source shows no buckets to these credentials");
+        if has_succeeded && self.buckets == 0 && self.directories.is_empty() {
+            self.note("note: the source shows no buckets to these credentials");
         }
         if self.buckets == 0 || !self.config.mode.finishes() || self.output.json {
             return;
         }
         for id in &self.unused_ids {
-            self.output.note(&format!("note: no difference has the id {id}"));
+            self.note(&format!("note: no difference has the id {id}"));
         }
         let compared = self.compared.text(self.buckets);
         let line = format!(
             "Compared: {compared}. Not compared: {}.",
             self.not_compared.text(self.buckets)
         );
-        let result = self.output.show(&line, String::clone);
+        let result = self.show(&line, line.clone(), false);
         self.failure = self.failure.take().or(result.err());
+    }
+
+    fn begin(&mut self, estimate: &Estimate) {
+        self.clear();
+        let drives = (!self.directories.is_empty()).then(|| as_words(self.directories));
+        if !estimate.fits() && !self.config.ignores_space {
+            self.warn(&shortage_lines(estimate, drives.as_deref()).join("\n"));
+        } else if self.config.mode != Mode::Plan {
+            let (forecast, text) = Forecast::begin(estimate);
+            self.forecast = Some(forecast);
+            // The rate over a network cannot be guessed.
+            if drives.is_some() {
+                self.note(&text);
+            }
+        }
+        self.estimate = Some(estimate.clone());
     }
 
     fn bucket(&mut self, report: &BucketReport) -> io::Result<()> {
@@ -107,6 +170,7 @@ impl<'a> Printer<'a> {
         self.differs |= report.differs();
         for difference in &report.differences {
             self.unused_ids.remove(&difference.id);
+            self.unaccepted_ids.extend((!difference.accepted).then(|| difference.id.clone()));
         }
         self.compared.add(&report.compared);
         self.not_compared.add(&report.not_compared);
@@ -119,7 +183,7 @@ impl<'a> Printer<'a> {
             // Only Swift has such names.
             unworkable::warn_of_name(&name, self.output);
         }
-        self.output.show(report, |report| bucket_text(report, self.config))
+        self.show(report, bucket_text(report, self.config), report.differs())
     }
 
     fn users(&mut self, users: &UsersReport) -> io::Result<()> {
@@ -130,9 +194,11 @@ impl<'a> Printer<'a> {
             let is_accepted = self.config.accepted.contains(id);
             self.differs |= !is_accepted;
             self.unused_ids.remove(id);
+            self.unaccepted_ids.extend((!is_accepted).then(|| id.clone()));
             differences.push(format!("DIFFERENCE: {text}  {}", acceptance(id, is_accepted)));
         }
-        self.output.show(&UsersLine { users, difference_ids }, |_| users_text(users, differences))
+        let differs = !differences.is_empty();
+        self.show(&UsersLine { users, difference_ids }, users_text(users, differences), differs)
     }
 
     fn progress(&mut self, report: &BucketReport) {
@@ -143,16 +209,19 @@ impl<'a> Printer<'a> {
             }
             (Phase::Copying, _) => format!("{} listed; {}", totals(report), copied(report)),
             (Phase::Comparing, _) => format!("comparing: {}", totals(report)),
-            (Phase::Counting | Phase::Waiting, _) => format!("counting: {}", totals(report)),
+            (Phase::Counting | Phase::Waiting, _) => {
+                format!("counting: {}", format_count(report.versions, "version"))
+            }
         };
-        let text = format!("{}  {text}", printable(&report.bucket));
+        let overall = self.forecast.as_mut().map(|forecast| forecast.update(report));
+        let text = format!("{}  {text}{}", printable(&report.bucket), overall.unwrap_or_default());
         if output::stderr_is_terminal() && !self.output.json {
             let line = self.line.get_or_insert_with(ProgressBar::new_spinner);
             line.set_message(text);
             line.tick();
         } else if self.printed_at.elapsed() >= PROGRESS_INTERVAL {
             self.printed_at = Instant::now();
-            self.output.note(&text);
+            self.note(&text);
         }
     }
 
@@ -160,7 +229,7 @@ impl<'a> Printer<'a> {
         if self.waited_at.is_none_or(|time| time.elapsed() >= PROGRESS_INTERVAL) {
             self.waited_at = Some(Instant::now());
             self.clear();
-            self.output.note(&format!("note: {reason}"));
+            self.note(&format!("note: {reason}"));
         }
     }
 

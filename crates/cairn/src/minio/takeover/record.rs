@@ -1,0 +1,175 @@
+//! The record of a takeover. Each of MinIO's drives has it, so that the loss of a disk cannot make a partial copy look
+//! complete.
+
+use ::minio::{Drives, SYSTEM_BUCKET, has_data};
+use anyhow::{Context, Result};
+use client::Credentials;
+use disk::{Disk, OsDisk};
+use import::Estimate;
+use model::text::shell_word;
+use serde::{Deserialize, Serialize};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs::DirBuilder,
+    io::{self, ErrorKind},
+    os::unix::fs::{DirBuilderExt, MetadataExt},
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+const FILE: &str = "takeover.json";
+const SCRIPT: &str = "remove-minio-files.sh";
+
+#[derive(Serialize, Deserialize)]
+#[serde(tag = "state", rename_all = "lowercase")]
+pub enum Record {
+    /// `gateway` is the URL at which the last start has served the import.
+    Unfinished {
+        gateway: Option<String>,
+    },
+    Finished(Finished),
+}
+
+/// MinIO's files at the finish.
+#[derive(Serialize, Deserialize)]
+pub struct Finished {
+    pub(super) starts: BTreeSet<(i64, i64)>,
+    /// A digest.
+    pub(super) users: String,
+    pub(super) buckets: BTreeMap<String, FinishedBucket>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct FinishedBucket {
+    pub digest: String,
+    disk_bytes: u64,
+}
+
+impl Record {
+    /// Reads the record in the directory of a store.
+    pub(super) fn read(store: &Path) -> Result<Option<Self>> {
+        let path = store.join(FILE);
+        let read = || match std::fs::read(&path) {
+            Err(error)
+                if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) =>
+            {
+                Ok(None)
+            }
+            bytes => io::Result::Ok(Some(serde_json::from_slice(&bytes?)?)),
+        };
+        read().with_context(|| format!("cannot read {}", path.display()))
+    }
+}
+
+/// The directories in MinIO's command.
+pub struct Records {
+    pub directories: Vec<PathBuf>,
+}
+
+impl Records {
+    pub fn new(directories: Vec<PathBuf>) -> Result<Self> {
+        let absolute = directories.iter().map(std::path::absolute);
+        Ok(Self { directories: absolute.collect::<Result<_, _>>()? })
+    }
+
+    /// The path of the record within a directory.
+    pub(super) fn name() -> PathBuf {
+        Path::new(Credentials::MINIO_DATA).join(FILE)
+    }
+
+    fn stores(&self) -> impl Iterator<Item = PathBuf> {
+        self.directories.iter().map(|directory| directory.join(Credentials::MINIO_DATA))
+    }
+
+    /// A disk that was away may have missed the finish. A broken disk matters only if no other has the record.
+    pub fn read(&self) -> Result<Option<Record>> {
+        let mut found = Ok(None);
+        for store in self.stores() {
+            match Record::read(&store) {
+                finished @ Ok(Some(Record::Finished(_))) => return finished,
+                unfinished @ Ok(Some(_)) => found = unfinished,
+                Err(error) if matches!(found, Ok(None)) && has_data(&store.with_file_name("")) => {
+                    found = Err(error);
+                }
+                _ => {}
+            }
+        }
+        found
+    }
+
+    pub fn write(&self, record: &Record) -> Result<()> {
+        self.write_file(FILE, &serde_json::to_vec_pretty(record)?)
+    }
+
+    /// Fails only if no disk takes the file. An empty mount point gets none.
+    fn write_file(&self, name: &str, bytes: &[u8]) -> Result<()> {
+        let mut is_written = false;
+        let mut last_error = io::Error::from(ErrorKind::NotFound);
+        for (directory, store) in self.directories.iter().zip(self.stores()) {
+            if !has_data(directory) && !store.exists() {
+                continue;
+            }
+            let write = || {
+                DirBuilder::new().recursive(true).mode(0o700).create(&store)?;
+                OsDisk.sync_dir(directory)?;
+                disk::replace_file(&OsDisk, &store.join(name), bytes)
+            };
+            match write() {
+                Ok(()) => is_written = true,
+                Err(error) => last_error = error,
+            }
+        }
+        anyhow::ensure!(is_written, "cannot write {name} beside MinIO's data: {last_error}");
+        Ok(())
+    }
+
+    /// Each start of MinIO creates the directory `tmp` anew. These are its times on all drives.
+    pub(super) fn starts_of_minio(&self) -> BTreeSet<(i64, i64)> {
+        let tmp = |directory: &PathBuf| directory.join(SYSTEM_BUCKET).join("tmp").metadata().ok();
+        self.directories.iter().filter_map(tmp).map(|it| (it.mtime(), it.mtime_nsec())).collect()
+    }
+
+    /// Ends the takeover, after an import of all buckets and users. The server then opens its ports.
+    pub fn finish(&self, drives: &Arc<Drives>, estimate: &Estimate) -> Result<()> {
+        let buckets = estimate.buckets.iter().map(|bucket| {
+            let (digest, disk_bytes) = (bucket.survey.digest.to_string(), bucket.survey.disk_bytes);
+            (bucket.name.clone(), FinishedBucket { digest, disk_bytes })
+        });
+        let finished = Finished {
+            starts: self.starts_of_minio(),
+            users: drives.users_digest().to_string(),
+            buckets: buckets.collect(),
+        };
+        self.write_file(SCRIPT, self.removal_script(&finished).as_bytes())?;
+        self.write(&Record::Finished(finished))
+    }
+
+    /// MinIO's own directory goes first, so that no MinIO starts on a part of its data.
+    fn removal_script(&self, finished: &Finished) -> String {
+        let mut script =
+            "# Removes MinIO's files. After that, MinIO cannot return.\nset -e\n".to_owned();
+        for name in [SYSTEM_BUCKET].into_iter().chain(finished.buckets.keys().map(String::as_str)) {
+            let paths = self.directories.iter().map(|directory| directory.join(name));
+            let words = paths.map(|path| shell_word(&path.to_string_lossy()));
+            script += &format!("rm -rf -- {}\n", Vec::from_iter(words).join(" "));
+        }
+        script
+    }
+
+    /// About the space that MinIO's files still take, and the script that removes them; `None` if they are gone.
+    pub fn remaining_files(&self, finished: &Finished) -> Option<(u64, PathBuf)> {
+        let exists = |name: &str| self.directories.iter().any(|it| it.join(name).exists());
+        let buckets = finished.buckets.iter().filter(|(name, _)| exists(name));
+        let bytes = buckets.map(|(_, bucket)| bucket.disk_bytes).reduce(u64::saturating_add);
+        let bytes = bytes.or(exists(SYSTEM_BUCKET).then_some(0))?;
+        Some((bytes, self.stores().map(|store| store.join(SCRIPT)).find(|it| it.exists())?))
+    }
+
+    /// The names of the buckets that were taken over.
+    pub(in crate::minio) fn buckets(&self) -> BTreeSet<String> {
+        match self.read() {
+            Ok(Some(Record::Finished(finished))) => finished.buckets.into_keys().collect(),
+            _ => BTreeSet::new(),
+        }
+    }
+}
