@@ -43,6 +43,17 @@ def test_no_bucket_finishes_while_another_differs(minio, store):
     assert user.keys(equal) == ["monday", "tuesday"]
 
 
+def test_an_empty_folder_in_an_encrypted_bucket_finishes(minio, store):
+    """MinIO lists the MD5 of such a folder, but answers a HEAD with the sealed ETag."""
+    run = Import(store, minio.url)
+    bucket = new_bucket(minio, run)
+    minio.mc("encrypt", "set", "sse-s3", f"old/{bucket}")
+    minio.s3().put_object(Bucket=bucket, Key="folder/", Body=b"")
+    minio.s3().put_object(Bucket=bucket, Key="folder/file", Body=b"text")
+    assert run.finish()[bucket]["state"] == "equal"
+    assert store.user().keys(bucket) == ["folder/", "folder/file", "monday"]
+
+
 def test_a_later_run_looks_again_and_undoes_nothing(minio, store):
     run, user, old = Import(store, minio.url), store.user(), minio.s3()
     bucket = new_bucket(minio, run)

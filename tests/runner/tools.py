@@ -186,6 +186,11 @@ def minio() -> Environment:
     return {"CAIRN_TEST_MINIO": str(binary), "PATH": os.path.dirname(binary)}
 
 
+def minio_2023() -> Environment:
+    """The oldest MinIO of conda-forge. It stays off the PATH."""
+    return {"CAIRN_TEST_MINIO_2023": str(conda("minio-2023", "minio-server=2023.08.23.10.07.06") / "bin/minio")}
+
+
 def identity_tools() -> Environment:
     prefix = conda("identity", "vault=2.0.1", "opentofu=1.11.5", "terraform-provider-aws=6.46.0")
     return {"CAIRN_TEST_IDENTITY_TOOLS": str(prefix), "PATH": str(prefix / "bin"), "CHECKPOINT_DISABLE": "1"}
@@ -250,6 +255,7 @@ TOOLS = {
     "litestream": from_conda("litestream", "litestream=0.5.10"),
     "mc": from_conda("mc", "minio-client=2025.08.13.08.35.41"),
     "minio": Tool(prepare=minio),
+    "minio-2023": Tool(prepare=minio_2023),
     "s5cmd": from_conda("s5cmd", "s5cmd=2.3.0"),
     "seaweedfs": from_conda("seaweedfs", "seaweedfs=4.18"),
     "tofu": from_conda("opentofu", "opentofu=1.11.5"),

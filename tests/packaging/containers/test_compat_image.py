@@ -16,7 +16,7 @@ LDAP = "MINIO_IDENTITY_LDAP_SERVER_ADDR"
 
 @pytest.mark.parametrize(("options", "directory", "file", "words"), [
     pytest.param([], "/data", None, ["MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD"], id="no key"),
-    pytest.param(KEY, "/data", ".minio.sys/format.json", ["MinIO", "cairn import"], id="used directory"),
+    pytest.param(KEY, "/data", ".minio.sys/format.json", ["MinIO's data", "format.json"], id="broken drive"),
     pytest.param(KEY, "http://127.0.0.{1...4}/data", None, ["server", "cluster.md"], id="several servers"),
     pytest.param(KEY, "/data", "photos/cat.jpg", ["/data/photos", "upload"], id="files in a bucket"),
     pytest.param([*KEY, f"--env={LDAP}=127.0.0.1:636"], "/data", None, [LDAP, "remove"], id="LDAP"),
