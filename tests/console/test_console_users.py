@@ -217,6 +217,8 @@ def test_a_purge_asks_first_and_a_snapshot_keeps_the_versions(store, main, bucke
     for body in b"1", b"2", b"3":
         main.s3.put_object(Bucket=bucket, Key="k", Body=body)
     assert f"{bucket}-copy</bdi></a> is complete" in result({"do": "snapshot", "to": f"{bucket}-copy"})
+    assert browser.get(f"{page}&done=snapshot&to=never-made").status_code == 404
+    assert "interrupted snapshot is called" in browser.post(page, {"do": "discard", "to": f"{bucket}-copy"}).text
 
     question = browser.post(page, {"do": "purge", "keep": "1"})
     assert "keeps its newest 1 version" in question.text and versions(bucket) == 3

@@ -457,8 +457,8 @@ pub(super) static TABLE: &[(&str, &[Rpc])] = &[
             Rpc {
                 name: "DiscardSnapshot",
                 right: Right::Write,
-                action: Action::CreateBucket,
-                effect: Effect::Step,
+                action: Action::DeleteBucket,
+                effect: Effect::Delete,
                 is_open_to_access_keys: false,
                 is_open_to_viewers: false,
                 decode: decode::<crate::v1::DiscardSnapshotRequest>,

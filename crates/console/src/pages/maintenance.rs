@@ -19,7 +19,7 @@ use client::{AccountName, ContainerName};
 use model::{Action, Right};
 use operate::tasks::{
     TaskContext,
-    maintenance::{PurgeBucket, SnapshotBucket, manifests_warning, removed_text},
+    maintenance::{PurgeBucket, SnapshotBucket, discard_snapshot, manifests_warning, removed_text},
 };
 use std::time::Duration;
 
@@ -45,6 +45,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     let mut snapshot = None;
     if request.text("done") == "snapshot" {
         let target = target(request, &folder)?;
+        UserBucket::open(request, &target).await?;
         snapshot = Some((name(target.container.as_str()), target.link("folder", &[])));
     }
     let page = MaintenancePage {
@@ -92,8 +93,9 @@ pub async fn run(request: &UserRequest) -> HandlerResult {
         "snapshot" => return Box::pin(snapshot(request, &folder)).await,
         "discard" => {
             let target = target(request, &folder)?;
-            let discarded = request.client().discard_snapshot(&target.account, &target.container);
-            discarded.await.at("to")?;
+            discard_snapshot(&request.task_context(), &target.account, &target.container)
+                .await
+                .at("to")?;
         }
         "refresh" => {
             request.client().refresh_container(account, container).await?;

@@ -149,6 +149,22 @@ impl SnapshotBucket {
     }
 }
 
+/// Deletes the target of an interrupted snapshot.
+pub async fn discard_snapshot(
+    cx: &TaskContext,
+    account: &AccountName,
+    snapshot: &ContainerName,
+) -> Result<Removed, Error> {
+    cx.client.discard_snapshot(account, snapshot).await.map_err(|error| match error {
+        Error::NoSuchContainer(_) => {
+            let message =
+                logging::printable(&format!("no interrupted snapshot is called {snapshot}"));
+            Error::from(model::Error::new(ErrorKind::NotFound, Subject::Request, message))
+        }
+        other => other,
+    })
+}
+
 /// Rejects a copy into another account if the object's data is in other objects of the source account.
 pub fn check_cross_account_copy(
     object: &ObjectName,

@@ -279,7 +279,7 @@ impl Drop for AuditedCall<'_> {
 }
 
 /// The RPCs that the log calls by their names, because no action of S3 says what they did.
-const OWN_NAMES: [&str; 9] = [
+const OWN_NAMES: [&str; 10] = [
     "CreateShareLink",
     "CheckChunks",
     "PurgeContainer",
@@ -287,6 +287,7 @@ const OWN_NAMES: [&str; 9] = [
     "TruncateObject",
     "DrainObject",
     "PublishSnapshot",
+    "DiscardSnapshot",
     "AcceptReplica",
     "PromoteReplica",
 ];

@@ -208,7 +208,9 @@ impl MaintenanceContext<'_> {
             None => self.account.clone(),
         };
         if args.discard {
-            let removed = self.client.discard_snapshot(&to_account, &to_container).await?;
+            let removed =
+                operate::tasks::maintenance::discard_snapshot(cx, &to_account, &to_container)
+                    .await?;
             let (account, container) = (to_account.as_str(), to_container.as_str());
             let view = RemovedVersionsView {
                 account,
