@@ -64,6 +64,8 @@ pub struct Config {
     pub user_tokens: Option<transport::TokenKey>,
     /// Until this is cancelled, the store lacks some of MinIO's data, and only the probe for liveness is served.
     pub end_of_takeover: Option<tokio_util::sync::CancellationToken>,
+    /// Whether each request gets a line in the log.
+    pub has_access_log: bool,
 }
 
 /// The user of the access key in a daemon's variables.
@@ -320,6 +322,7 @@ impl Default for Config {
             operator_pair: None,
             user_tokens: None,
             end_of_takeover: None,
+            has_access_log: true,
         }
     }
 }

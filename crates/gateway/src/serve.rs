@@ -110,6 +110,7 @@ pub async fn serve(
         ListenerKind::Console => Protocol::Console,
     };
     let settings = ListenerSettings {
+        has_access_log: config.has_access_log,
         public_url: match kind {
             ListenerKind::Swift => config.public_url.clone(),
             ListenerKind::Cdn => config.cdn.as_ref().and_then(|cdn| cdn.public_url.clone()),

@@ -29,6 +29,8 @@ pub struct Estimate {
     pub buckets: Vec<BucketSize>,
     /// The bytes of objects that the cluster can still store, if that is known.
     pub room: Option<u64>,
+    /// A digest of the users on MinIO's drives.
+    pub users_digest: Option<u128>,
 }
 
 /// The size of a bucket.

@@ -6,12 +6,13 @@ mod count;
 mod finished;
 mod rights;
 mod room;
+mod unchanged;
 
 use crate::{
     config::{Config, Mode},
     destination::{Existing, Target, check_gateway},
     error::{self, at_source},
-    report::{BucketReport, Event},
+    report::{BucketReport, Estimate, Event},
     retry::SourceAccess,
     source::{Bucket, Dialect, Store},
 };
@@ -69,8 +70,8 @@ async fn connect_and_run(
     };
     import.check_has_users()?;
     let (buckets, refused) = import.select_buckets().await?;
-    Box::pin(import.check_room(&buckets)).await?;
-    let result = import.run(buckets, refused).await;
+    let estimate = Box::pin(import.check_room(&buckets)).await?;
+    let result = import.run(buckets, refused, estimate).await;
     if config.mode != Mode::Plan {
         // A key that stays behind is harmless, since its secret ends with this process.
         let _ = import.target.log_out().await;
@@ -193,7 +194,9 @@ impl Import<'_> {
         &self,
         mut buckets: Vec<SelectedBucket>,
         mut refused: Vec<RefusedBucket>,
+        estimate: Option<Estimate>,
     ) -> Result<(), Error> {
+        let refused_names = Vec::from_iter(refused.iter().map(|(name, _)| name.clone()));
         let gateway = match self.config.mode {
             Mode::Plan => None,
             _ => Some(self.target.log_in(self.config).await?),
@@ -226,6 +229,9 @@ impl Import<'_> {
                 result =
                     result.and(self.conclude(std::mem::take(&mut outcomes), users.differs).await);
             }
+        }
+        if let Some(estimate) = estimate.filter(|_| self.config.mode.finishes()) {
+            Box::pin(self.check_drives_are_unchanged(estimate, refused_names)).await?;
         }
         result.and(self.conclude(outcomes, users.differs).await)
     }

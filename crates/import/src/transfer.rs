@@ -146,7 +146,7 @@ impl Transfers<'_> {
         let known = parts::sizes(self.source, listed).await?;
         let must_match = known.is_some() && self.trusts_etag(&head);
         drop(head);
-        let sizes = known.unwrap_or_else(|| parts::uniform(listed.size));
+        let sizes = known.unwrap_or_else(|| parts::uniform(self.source, listed.size));
         entry.kind = EntryKind::Parts(sizes.len() as u32);
         entry.description.notes.etag = Some(listed.etag.clone());
         let upload = self.session.upload(&entry, Encoding::Import, false).await?;

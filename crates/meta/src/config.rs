@@ -142,7 +142,7 @@ impl Config {
             log_segment_bytes: 64 * 1024 * 1024,
             token_lifetime: Duration::from_secs(15 * 60),
             capability_lifetime: Duration::from_secs(60 * 60),
-            reserve_bytes: 256 * 1024 * 1024,
+            reserve_bytes: model::Capacity::METADATA_RESERVE,
             keeps_ballast: false,
             small_bytes: Self::DEFAULT_SMALL_BYTES,
             trusts_clock: false,

@@ -2,7 +2,7 @@
 
 mod frames;
 pub(crate) mod packets;
-mod shards;
+pub(crate) mod shards;
 
 pub use frames::decompress;
 

@@ -6,6 +6,7 @@ use crate::{
     invalid,
     meta::decode,
     objects::ObjectCache,
+    settings::settings_object,
 };
 use serde::Deserialize;
 use std::{
@@ -126,7 +127,11 @@ impl Drives {
             }
         }
         let Some((_, first)) = found.first() else {
-            return Err(invalid(format!("no drive of MinIO can be read: {}", left_out.join("; "))));
+            return Err(invalid(format!(
+                "no drive of MinIO can be read: {}. Name MinIO's directories, and run as a user \
+                 who may read them",
+                left_out.join("; ")
+            )));
         };
         let id = first.id.clone();
         let sets = arrange(found)?;
@@ -173,7 +178,7 @@ impl Drives {
     /// The names of the buckets.
     ///
     /// # Errors
-    /// Fewer than half of the drives can be listed.
+    /// Fewer than half of the drives can be listed, or a bucket is a symbolic link.
     pub fn buckets(&self) -> io::Result<Vec<String>> {
         let mut names = BTreeSet::new();
         let mut errors = Vec::new();
@@ -186,20 +191,40 @@ impl Drives {
         if (self.present().count() - errors.len()) * 2 < self.sets.iter().flatten().count() {
             return Err(invalid(format!("cannot list the buckets in {}", errors.join("; "))));
         }
+        for name in names.iter().filter(|name| self.has_settings(name)) {
+            let mut paths = self.present().map(|drive| drive.path.join(name));
+            if let Some(link) = paths.find(|path| path.is_symlink()) {
+                return Err(invalid(format!(
+                    "the bucket {} is a symbolic link, which is not followed: mount its directory there",
+                    link.display()
+                )));
+            }
+        }
         Ok(names.into_iter().filter(|name| self.has_bucket(name)).collect())
+    }
+
+    /// The buckets of which MinIO has settings, even if an operator has removed their directories.
+    pub fn undeleted_buckets(&self) -> BTreeSet<String> {
+        let list = |drive: &Drive| directories_in(&drive.path.join(SYSTEM_BUCKET).join("buckets"));
+        let mut names = BTreeSet::from_iter(self.present().flat_map(list).flatten());
+        names.retain(|name| self.object(SYSTEM_BUCKET, &settings_object(name)).is_some());
+        names
+    }
+
+    fn has_settings(&self, bucket: &str) -> bool {
+        let path = format!("{SYSTEM_BUCKET}/buckets/{bucket}");
+        self.present().any(|drive| drive.directory(&path).is_ok())
     }
 
     /// Whether a directory is a bucket. A stale drive may still have a deleted one.
     pub fn has_bucket(&self, name: &str) -> bool {
-        let has_settings =
-            |drive: &Drive| drive.directory(&format!("{SYSTEM_BUCKET}/buckets/{name}")).is_ok();
         let lacks = |drive: &Drive| drive.directory(name).is_err_and(|error| is_missing(&error));
         let is_in = |set: &Vec<Option<Drive>>| {
             let lacking = set.iter().flatten().filter(|drive| !drive.is_healing && lacks(drive));
             lacking.count() <= set.len() / 2 && !set.iter().flatten().all(lacks)
         };
         // Old releases allowed further names.
-        let is_bucket = is_bucket_name(name) || self.present().any(has_settings);
+        let is_bucket = is_bucket_name(name) || self.has_settings(name);
         is_bucket && !name.starts_with('.') && !name.contains('/') && self.sets.iter().any(is_in)
     }
 }
@@ -238,11 +263,12 @@ fn arrange(found: Vec<(Drive, Format)>) -> io::Result<Vec<Vec<Option<Drive>>>> {
     Ok(sets)
 }
 
+/// Includes symbolic links.
 fn directories_in(path: &Path) -> io::Result<Vec<String>> {
     let mut names = Vec::new();
     for entry in path.read_dir()? {
         let entry = entry?;
-        if entry.file_type()?.is_dir() {
+        if !entry.file_type()?.is_file() {
             names.extend(entry.file_name().into_string());
         }
     }

@@ -2,8 +2,10 @@
 
 use ring::aead::{Aad, LessSafeKey, Nonce};
 
-const FRAGMENT_BYTES: usize = 16 << 10;
-const TAG_BYTES: usize = 16;
+/// The plaintext of each fragment but the last.
+pub const FRAGMENT_BYTES: usize = 16 << 10;
+/// What each fragment grows by.
+pub const TAG_BYTES: usize = 16;
 
 /// The part of the nonce that all fragments share.
 pub type BaseNonce = [u8; 8];

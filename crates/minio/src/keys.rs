@@ -57,11 +57,14 @@ fn base64(text: impl AsRef<[u8]>) -> io::Result<Vec<u8>> {
 
 /// The JSON that binds a data key to its object. It has the escapes of Go's library.
 fn associated_data(context: &BTreeMap<String, String>) -> String {
-    let mut json = serde_json::json!(context).to_string();
-    for special in ['<', '>', '&', '\u{2028}', '\u{2029}'] {
-        json = json.replace(special, &format!("\\u{:04x}", u32::from(special)));
-    }
-    json
+    let escape = |c: char| match c {
+        '"' | '\\' | '\n' | '\r' | '\t' => c.escape_default().to_string(),
+        ..' ' | '<' | '>' | '&' | '\u{2028}' | '\u{2029}' => format!("\\u{:04x}", u32::from(c)),
+        _ => c.to_string(),
+    };
+    let quote = |text: &str| format!("\"{}\"", String::from_iter(text.chars().map(escape)));
+    let pairs = context.iter().map(|(name, value)| format!("{}:{}", quote(name), quote(value)));
+    format!("{{{}}}", Vec::from_iter(pairs).join(","))
 }
 
 impl MasterKey {

@@ -24,7 +24,7 @@ mod users;
 pub use data::{Pieces, decompress};
 pub use drives::{Drives, SYSTEM_BUCKET, has_data};
 pub use keys::MasterKey;
-pub use objects::{Content, Encryption, Object, Version, Walk, parse_object};
+pub use objects::{Content, Encryption, Object, Version, Walk};
 pub use settings::BucketSettings;
 pub use survey::Survey;
 

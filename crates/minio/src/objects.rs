@@ -8,14 +8,14 @@ pub use content::{Content, Encryption};
 pub use walk::Walk;
 
 use crate::{
-    Drives, MasterKey,
+    Drives,
     drive::{Drive, is_missing},
     invalid,
     meta::{self, Record, uuid},
 };
 use std::{
     collections::{BTreeMap, VecDeque},
-    io::{self, BufReader, Cursor},
+    io::BufReader,
     sync::{Arc, Mutex, OnceLock, PoisonError},
 };
 use vote::{Ballot, Elected};
@@ -24,6 +24,7 @@ use vote::{Ballot, Elected};
 const FOLDER_SUFFIX: &str = "__XLDIR__";
 
 const CACHED_OBJECTS: usize = 4;
+const MAX_OBSTACLES: usize = 10_000;
 
 /// An object with at least one version.
 pub struct Object {
@@ -51,13 +52,17 @@ pub struct Version {
 /// The last objects that were looked up. Each version and each part is read by itself, and would otherwise have the
 /// records of all versions parsed again.
 #[derive(Default)]
-pub(crate) struct ObjectCache(Mutex<VecDeque<(String, CacheSlot)>>);
+pub(crate) struct ObjectCache {
+    slots: Mutex<VecDeque<(String, CacheSlot)>>,
+    /// By bucket and key, why a walk could not go on there. A lookup would find no `xl.meta`, and so no reason.
+    obstacles: Mutex<BTreeMap<(String, String), String>>,
+}
 
 type CacheSlot = Arc<OnceLock<Option<Arc<Object>>>>;
 
 impl ObjectCache {
     fn slot(&self, path: &str) -> CacheSlot {
-        let mut slots = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
         let known = slots.iter().position(|(other, _)| other == path);
         let entry = known.and_then(|at| slots.remove(at));
         let (path, slot) = entry.unwrap_or_else(|| (path.to_owned(), CacheSlot::default()));
@@ -67,7 +72,20 @@ impl ObjectCache {
     }
 
     fn clear(&self) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        self.slots.lock().unwrap_or_else(PoisonError::into_inner).clear();
+    }
+
+    fn keep_obstacle(&self, bucket: &str, key: &str, why: &str) {
+        let mut obstacles = self.obstacles.lock().unwrap_or_else(PoisonError::into_inner);
+        if obstacles.len() < MAX_OBSTACLES {
+            obstacles.insert((bucket.to_owned(), key.to_owned()), why.to_owned());
+        }
+    }
+
+    fn obstacle(&self, bucket: &str, key: &str) -> Option<Object> {
+        let obstacles = self.obstacles.lock().unwrap_or_else(PoisonError::into_inner);
+        let why = obstacles.get(&(bucket.to_owned(), key.to_owned()))?;
+        Some(Object::unreadable(key, why.clone()))
     }
 }
 
@@ -79,7 +97,8 @@ impl Drives {
             None => format!("{bucket}/{key}"),
         };
         let slot = self.cache.slot(&path);
-        slot.get_or_init(|| self.load(bucket, &path, true).map(Arc::new)).clone()
+        let load = || self.load(bucket, &path, true).or_else(|| self.cache.obstacle(bucket, key));
+        slot.get_or_init(|| load().map(Arc::new)).clone()
     }
 
     /// `path` begins with the bucket.
@@ -136,21 +155,6 @@ impl Object {
     }
 }
 
-/// The contents of the versions in one `xl.meta`, without a vote and without a disk. `name` is the bucket and the key.
-///
-/// # Errors
-/// The file is damaged, or one of its versions cannot be read.
-pub fn parse_object(
-    file: &[u8],
-    name: (&str, &str),
-    master_key: Option<&MasterKey>,
-) -> io::Result<Vec<Option<Content>>> {
-    let mut file = Cursor::new(file);
-    let copies = meta::read_records(&mut file)?;
-    meta::read_inline_offsets(&mut file);
-    copies.iter().map(|copy| Content::of(&copy.record, name, master_key)).collect()
-}
-
 /// What a drive says about an object, with the offsets of its inline shards.
 fn ballot(drive: Option<&Drive>, path: &str, with_data: bool) -> (Ballot, BTreeMap<Vec<u8>, u64>) {
     let mut offsets = BTreeMap::new();
@@ -159,7 +163,7 @@ fn ballot(drive: Option<&Drive>, path: &str, with_data: bool) -> (Ballot, BTreeM
         Ok(file) => {
             let mut file = BufReader::with_capacity(2048, file);
             let copies = meta::read_records(&mut file);
-            if with_data && copies.as_ref().is_ok_and(|all| all.iter().any(|it| it.is_inline)) {
+            if with_data && copies.is_ok() {
                 offsets = meta::read_inline_offsets(&mut file);
             }
             copies

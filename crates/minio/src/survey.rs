@@ -21,6 +21,7 @@ pub struct Survey {
     /// About the space that the files take on all drives.
     pub disk_bytes: u64,
     pub has_encrypted: bool,
+    pub has_unreadable: bool,
     /// Does not depend on the order of the objects, or on which drives are present.
     pub digest: u128,
 }
@@ -36,6 +37,7 @@ impl Survey {
             hash.copy_from_slice(&blake3::hash(fields.to_string().as_bytes()).as_bytes()[..16]);
             self.digest = self.digest.wrapping_add(u128::from_le_bytes(hash));
             self.versions += 1;
+            self.has_unreadable |= version.content.is_err();
             let (Ok(Some(content)), Some(layout)) = (&version.content, &record.layout) else {
                 continue;
             };
@@ -61,12 +63,14 @@ impl Survey {
 impl Drives {
     /// Walks a bucket, and keeps the number of versions so far in `progress`. The digest covers the settings too.
     pub fn survey(self: &Arc<Self>, bucket: &str, progress: &AtomicU64) -> Survey {
+        // This also forgets the cached objects.
+        let objects = self.walk(bucket);
         let mut settings = Survey::default();
         if let Some(object) = self.object(SYSTEM_BUCKET, &settings_object(bucket)) {
             settings.add(&object, self);
         }
         let mut survey = Survey { digest: settings.digest, ..Survey::default() };
-        for object in self.walk(bucket) {
+        for object in objects {
             survey.add(&object, self);
             progress.store(survey.versions, Ordering::Relaxed);
         }

@@ -1,9 +1,11 @@
-//! Fuzz targets for the parsers of S3, IAM, STS, import, replication and compressed data. `tests/run --long fuzz` runs them.
+//! Fuzz targets for the parsers of S3, IAM, STS, import, replication, compressed data and MinIO's drives.
+//! `tests/run --long fuzz` runs them.
 //!
-//! Each target has a file in `seeds/` with one valid input per line, where `\r\n` stands for CRLF. This file is also
-//! the gateway's test `fuzz`, which runs the targets on their seeds.
+//! Each target has a file in `seeds/` with one valid input per line, where `\r\n` stands for CRLF. A binary input
+//! follows `base64:`. This file is also the gateway's test `fuzz`, which runs the targets on their seeds.
 
 mod chunks;
+mod drives;
 mod form;
 mod frames;
 mod head;
@@ -42,8 +44,9 @@ mod failure {
 pub type Target = fn(&[u8]) -> bool;
 
 /// Every target, by its name.
-pub const TARGETS: [(&str, Target); 13] = [
+pub const TARGETS: [(&str, Target); 14] = [
     ("chunks", chunks::run),
+    ("drives", drives::run),
     ("form", form::run),
     ("frames", frames::run),
     ("head", head::run),
@@ -82,7 +85,11 @@ fn every_seed_is_accepted() {
     for (name, target) in TARGETS {
         let path = format!("{}/../../tests/fuzz/seeds/{name}.txt", env!("CARGO_MANIFEST_DIR"));
         let seeds = std::fs::read_to_string(path).unwrap();
-        let is_rejected = |line: &&str| !target(line.replace(r"\r\n", "\r\n").as_bytes());
+        let input = |line: &str| match line.strip_prefix("base64:") {
+            Some(text) => base64::Engine::decode(&base64::prelude::BASE64_STANDARD, text).unwrap(),
+            None => line.replace(r"\r\n", "\r\n").into_bytes(),
+        };
+        let is_rejected = |line: &&str| !target(&input(line));
         assert_eq!(seeds.lines().filter(is_rejected).collect::<Vec<_>>(), [""; 0], "{name}");
     }
 }

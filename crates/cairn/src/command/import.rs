@@ -32,18 +32,27 @@ pub async fn run(args: ImportArgs, output: Output) -> anyhow::Result<Exit> {
     let directories = directories(&args)?;
     let records = Records::new(directories.clone())?;
     // Only the server that takes these directories over has this gateway.
-    let (gateway, is_takeover) = match args.gateway.clone() {
-        Some(gateway) => (gateway, false),
+    let (gateway, is_takeover, root) = match args.gateway.clone() {
+        Some(gateway) => (gateway, false, None),
         None => match records.read()? {
-            Some(Record::Unfinished { gateway: Some(gateway) }) => (gateway, true),
+            Some(Record::Unfinished { gateway: Some(gateway), root }) => (gateway, true, root),
             _ => return Err(usage!("--gateway is missing: name the S3 endpoint of this cluster")),
         },
     };
-    let access =
+    let mut access =
         AccountArgs { access: args.access.clone(), account: args.account.clone(), cid: false };
+    if is_takeover && access.access.credentials.is_none() {
+        access.access.credentials = records.credentials();
+    }
     let (client, account) = session::open_with_account(&access, output).await?;
     let config = config(args, &directories, gateway, account)?;
-    if let SourceLogin::Drives { drives, .. } = &config.login {
+    if let SourceLogin::Drives { drives, root: own_root } = &config.login {
+        // Without the root, the import would disable its service accounts.
+        if root.is_some() && root.as_ref() != own_root.as_ref().map(|key| &key.key_id) {
+            return Err(usage!(
+                "set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD as they are for the server"
+            ));
+        }
         for cause in &drives.left_out {
             output.warning(&format!("a drive of MinIO is left out: {cause}"));
         }
@@ -60,12 +69,12 @@ pub async fn run(args: ImportArgs, output: Output) -> anyhow::Result<Exit> {
         return Ok(Exit::Failure);
     }
     let is_whole = config.mode.finishes() && config.users && config.buckets.is_empty();
-    if let (SourceLogin::Drives { drives, .. }, Some(estimate)) = (&config.login, &printer.estimate)
+    if let Some(estimate) = &printer.estimate
         && is_takeover
         && is_whole
         && config.account.as_str() == DEFAULT_ACCOUNT
     {
-        records.finish(drives, estimate)?;
+        records.finish(estimate, &printer.incomplete)?;
         output.note("the takeover is finished, and the server now serves its clients");
     }
     Ok(Exit::Ok)

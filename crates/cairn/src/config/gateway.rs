@@ -210,6 +210,7 @@ impl GatewaySection {
             console: None,
             user_tokens: None,
             end_of_takeover: None,
+            has_access_log: true,
             // Set later, from the declarations.
             operator_pair: None,
             // The port is filled in once the listener is bound.

@@ -71,7 +71,7 @@ pub fn open_store(
     let data = DataDir::open(&config.data)?;
     // Before the store exists, so that no start can take a partial copy for the whole.
     if let Some(Takeover { records, source: Some(_) }) = takeover {
-        records.write(&Record::Unfinished { gateway: None })?;
+        records.write(&Record::Unfinished { gateway: None, root: None })?;
         config.gateway.end_of_takeover = Some(CancellationToken::new());
     }
     data.restore_private_modes(&["secret", Credentials::FILE]);
@@ -346,8 +346,12 @@ pub async fn run(
             *gateway_handle.lock() = Some(gateway_tasks.start(&gateway, &stop));
         }
         if let Some((records, source)) = to_take_over {
-            let settings =
-                gateway::Config { tls: None, end_of_takeover: None, ..config.gateway.clone() };
+            let settings = gateway::Config {
+                tls: None,
+                end_of_takeover: None,
+                has_access_log: false,
+                ..config.gateway.clone()
+            };
             let own = gateway::Gateway::new(settings, client.clone(), keys.gateway.clone(), seams);
             Box::pin(takeover::run(records, source, &client, own, config.secret.is_some())).await?;
             // The imported store is not new: no declaration may undo one of MinIO's restrictions.

@@ -1,6 +1,7 @@
 //! Decides whether a start must take over MinIO's drives, and whether a finished takeover is still current.
 
 mod record;
+mod removal;
 
 pub use record::{Record, Records};
 
@@ -56,6 +57,10 @@ impl Takeover {
             _ if is_new_store => {}
             None => return Ok(None),
             Some(Record::Finished(finished)) => {
+                if has_drives {
+                    // The key is in use for as long as MinIO may return.
+                    variables.master_key()?;
+                }
                 check_unchanged(&records, finished, variables)?;
                 return Ok(Some(Self { records, source: None }));
             }
@@ -112,7 +117,7 @@ fn check_unchanged(
     ))
 }
 
-/// A bucket that is gone is no change, because the operator may remove MinIO's files in any order.
+/// A bucket that has only lost its directory is no change, because the operator may remove MinIO's files in any order.
 fn find_change(
     records: &Records,
     finished: &Finished,
@@ -126,6 +131,12 @@ fn find_change(
         let digest = || drives.survey(bucket, &AtomicU64::new(0)).digest.to_string();
         finished.buckets.get(bucket).is_none_or(|then| then.digest != digest())
     };
-    let changed = drives.buckets()?.into_iter().find(has_changed);
-    Ok(changed.map(|bucket| format!("the bucket {}", printable(&bucket))))
+    let (present, undeleted) = (drives.buckets()?, drives.undeleted_buckets());
+    let is_deleted = |bucket: &&String| !present.contains(bucket) && !undeleted.contains(*bucket);
+    let changed = finished
+        .buckets
+        .keys()
+        .find(is_deleted)
+        .or_else(|| present.iter().find(|it| has_changed(it)));
+    Ok(changed.map(|bucket| format!("the bucket {}", printable(bucket))))
 }

@@ -157,7 +157,7 @@ pub fn create(path: &Path, secret: &Secret) -> Result<()> {
 }
 
 /// Replaces a private file, and gives it the owner of `model`: the daemons may run as another user than this command.
-fn write_for_owner(path: &Path, text: &str, model: &Path) -> std::io::Result<()> {
+pub fn write_for_owner(path: &Path, text: &str, model: &Path) -> std::io::Result<()> {
     let dir = path.parent().unwrap_or(Path::new("/"));
     let mut new = tempfile::NamedTempFile::new_in(dir)?;
     new.write_all(text.as_bytes())?;

@@ -39,6 +39,7 @@ pub struct LogDetails {
 /// Calls `handler`, and records the request in the access log and the metrics.
 pub async fn with_access_log<F>(
     metrics: RequestMetrics,
+    is_logged: bool,
     activity: ActiveRequest,
     info: RequestInfo,
     request: Request<RequestBody>,
@@ -49,6 +50,7 @@ where
 {
     let mut record = AccessLogRecord {
         metrics,
+        is_logged,
         method: request.method().clone(),
         path: request.uri().path().to_owned(),
         remote: info.remote,
@@ -80,6 +82,7 @@ where
 
 /// A request's log record, written when the response is fully sent or aborted.
 struct AccessLogRecord {
+    is_logged: bool,
     metrics: RequestMetrics,
     method: Method,
     path: String,
@@ -103,6 +106,9 @@ impl Drop for AccessLogRecord {
         self.metrics.record(labels, total, self.bytes, received);
         let details = self.details.take().unwrap_or_default();
         self.activity.error = details.error;
+        if !self.is_logged {
+            return;
+        }
         tracing::info!(
             target: "access",
             transaction = %self.activity.progress.id(),

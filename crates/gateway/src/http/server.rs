@@ -110,6 +110,8 @@ pub struct ListenerSettings {
     pub env: GatewayEnv,
     /// The listener's API.
     pub protocol: Protocol,
+    /// Whether each request gets a line in the log.
+    pub has_access_log: bool,
     /// Counts the requests.
     pub activity: Arc<Recorder>,
 }
@@ -268,8 +270,10 @@ where
         }
         let activity = settings.activity.begin(progress.clone());
         let (handler, metrics) = (handler.clone(), metrics.clone());
-        let serve =
-            move |request| access_log::with_access_log(metrics, activity, info, request, handler);
+        let is_logged = settings.has_access_log;
+        let serve = move |request| {
+            access_log::with_access_log(metrics, is_logged, activity, info, request, handler)
+        };
         let mut handling = Box::pin(linger::handle(request, unread.clone(), progress, serve));
         // `Err` is not a failure: it holds the task of a handler that is still running.
         let ready_or_spawned =

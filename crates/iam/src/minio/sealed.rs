@@ -71,6 +71,7 @@ impl BodyKey {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use fragments::{FRAGMENT_BYTES, TAG_BYTES};
 
     #[tokio::test]
     async fn a_body_opens_only_whole_and_under_its_secret() {

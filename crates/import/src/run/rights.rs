@@ -166,6 +166,8 @@ impl Import<'_> {
             listed => listed.map_err(at_source)?,
         };
         all.extend(names.imported.keys().cloned());
+        // The directory of a bucket that has moved may be gone.
+        all.extend(self.source.drives.iter().flat_map(|drives| drives.undeleted_buckets()));
         let identities = all.iter().map(|name| (name.clone(), self.identity(name)));
         let identities = BTreeMap::from_iter(identities);
         let account = &self.config.account;

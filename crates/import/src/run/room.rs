@@ -18,7 +18,9 @@ use std::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
+    time::Duration,
 };
+use tokio::time::{Instant, sleep};
 
 /// The space for the metadata of one version, with its snapshots and copies.
 const VERSION_BYTES: u64 = 2048;
@@ -26,29 +28,46 @@ const VERSION_BYTES: u64 = 2048;
 /// The space for the log of the metadata, which a takeover keeps on the same disks.
 const LOG_BYTES: u64 = 100 << 20;
 
+/// How long the volumes may take to report space that has become free.
+const REPORT_DELAY: Duration = Duration::from_secs(12);
+
 impl Import<'_> {
     /// Counting another store takes a whole listing, so only a run that begins a bucket does it.
-    pub(super) async fn check_room(&self, buckets: &[SelectedBucket]) -> Result<(), Error> {
+    pub(super) async fn check_room(
+        &self,
+        buckets: &[SelectedBucket],
+    ) -> Result<Option<Estimate>, Error> {
         let is_new =
             |it: &SelectedBucket| matches!(it.existing, Existing::Missing | Existing::Empty);
         let is_checked = self.config.mode != Mode::Plan && !self.config.ignores_space;
         let has_drives = self.source.drives.is_some();
         if !has_drives && !(is_checked && buckets.iter().any(is_new)) {
-            return Ok(());
+            return Ok(None);
         }
+        let found = self.source.drives.clone();
+        let users_digest = drives::blocking(move || found.map(|it| it.users_digest()));
+        let users_digest = users_digest.await.map_err(drives::at_drives)?;
         let mut sizes = Vec::new();
         for bucket in buckets.iter().filter(|it| has_drives || it.existing != Existing::Finished) {
             sizes.push(Box::pin(self.size_of(bucket)).await?);
         }
-        let map = self.client.cluster().map().await.map_err(at_cluster)?;
-        let room = room(&map, if has_drives { LOG_BYTES } else { 0 });
-        let estimate = Estimate { buckets: sizes, room };
+        let mut estimate = Estimate { buckets: sizes, room: None, users_digest };
+        let may_follow_a_removal = is_checked && has_drives && !self.config.buckets.is_empty();
+        let began = Instant::now();
+        loop {
+            let map = self.client.cluster().map().await.map_err(at_cluster)?;
+            estimate.room = room(&map, has_drives);
+            if estimate.fits() || !may_follow_a_removal || began.elapsed() > REPORT_DELAY {
+                break;
+            }
+            sleep(Duration::from_millis(500)).await;
+        }
         (self.notify)(Event::Estimate(&estimate));
         if is_checked && !estimate.fits() {
             let message = "the buckets do not fit into the free space, so nothing was copied";
             return Err(error::new(ErrorKind::Exhausted, message));
         }
-        Ok(())
+        Ok(Some(estimate))
     }
 
     async fn size_of(&self, bucket: &SelectedBucket) -> Result<BucketSize, Error> {
@@ -116,16 +135,21 @@ async fn count(mut source: Bucket, versions: &AtomicU64) -> Result<Survey, Error
     Ok(survey)
 }
 
-/// The bytes of objects that the default policy can still store, if each volume keeps `margin` bytes free besides its
-/// reserve. `None` if a provider decides that.
-fn room(map: &ClusterMap, margin: u64) -> Option<u64> {
+/// The bytes of objects that the default policy can still store, if each volume keeps its reserve. `None` if a provider
+/// decides that.
+fn room(map: &ClusterMap, shares_disks_with_metadata: bool) -> Option<u64> {
     let method = map.policy(&map.default_policy).ok()?.method;
     let mut pool = map.pool_of(&map.default_policy).to_vec();
     if pool.iter().any(|volume| volume.is_remote()) {
         return None;
     }
     pool.retain(|volume| volume.takes_chunks());
-    let kept = |capacity| Capacity::default_reserve(capacity) + margin;
+    let kept = |capacity| match Capacity::default_reserve(capacity) {
+        reserve if shares_disks_with_metadata => {
+            reserve.max(Capacity::METADATA_RESERVE) + LOG_BYTES
+        }
+        reserve => reserve,
+    };
     let free = pool.iter().map(|volume| volume.free.saturating_sub(kept(volume.capacity)));
     Some(largest_chunks(free.collect(), method.width()).saturating_mul(method.data() as u64))
 }

@@ -25,8 +25,13 @@ pub fn etag(md5s: &[[u8; 16]]) -> String {
 }
 
 /// Cuts a version into parts of equal size, except for the last.
-pub fn uniform(size: u64) -> Vec<u64> {
-    let each = size.div_ceil(MAX_PARTS.into()).max(DEFAULT_BYTES);
+pub fn uniform(bucket: &Bucket, size: u64) -> Vec<u64> {
+    // On MinIO's drives, each range of compressed data is read from the start.
+    cut(size, if bucket.store.drives.is_some() { MAX_BYTES } else { DEFAULT_BYTES })
+}
+
+fn cut(size: u64, least: u64) -> Vec<u64> {
+    let each = size.div_ceil(MAX_PARTS.into()).max(least);
     (0..size.div_ceil(each).max(1)).map(|index| each.min(size - index * each)).collect()
 }
 
@@ -80,7 +85,7 @@ mod tests {
     #[test]
     fn uniform_parts_cover_any_size() {
         for size in [0, 1, DEFAULT_BYTES, DEFAULT_BYTES + 1, 5 << 40, u64::MAX] {
-            let sizes = uniform(size);
+            let sizes = cut(size, DEFAULT_BYTES);
             assert!((1..=MAX_PARTS as usize).contains(&sizes.len()));
             assert_eq!(sizes.iter().sum::<u64>(), size);
         }

@@ -97,7 +97,9 @@ impl Transfers<'_> {
         }
         let sizes = parts::sizes(self.source, listed).await?;
         let mut offset = 0;
-        for (number, size) in (1..).zip(sizes.unwrap_or_else(|| parts::uniform(listed.size))) {
+        for (number, size) in
+            (1..).zip(sizes.unwrap_or_else(|| parts::uniform(self.source, listed.size)))
+        {
             if size > 0 {
                 let data = self.source.read_range(listed, offset, size).await?;
                 self.session.heal(stored.position(), Some(number), size, data).await?;

@@ -17,6 +17,11 @@ const HASH_KEY: Key = Key([
     0xa036_de22_139d_e097,
 ]);
 
+pub fn hash_of_shard(bytes: &[u8]) -> [u8; HASH_BYTES as usize] {
+    let words = HighwayHasher::new(HASH_KEY).hash256(bytes).map(u64::to_le_bytes);
+    std::array::from_fn(|at| words.as_flattened()[at])
+}
+
 /// The shard of one drive.
 struct Shard {
     /// From 0. The data shards come first.
@@ -49,12 +54,13 @@ impl Blocks {
         let inline_name = version.id.as_deref().unwrap_or("null").as_bytes();
         let part_file = format!("{}/part.{}", uuid(&layout.directory), part.number);
         let mut shards = Vec::from_iter(version.elected.holders.iter().filter_map(|holder| {
-            let (name, offset) = match holder.is_inline {
-                true => ("xl.meta", *object.inline_offsets[holder.drive].get(inline_name)?),
-                false => (part_file.as_str(), 0),
-            };
             let drive = drives.sets[object.set][holder.drive].as_ref()?;
-            let file = drive.file(&format!("{}/{name}", object.path)).ok()?;
+            let open = |name: &str| drive.file(&format!("{}/{name}", object.path)).ok();
+            // MinIO of 2023 does not mark a copy's inline data as such.
+            let (file, offset) = match (!holder.is_inline).then(|| open(&part_file)).flatten() {
+                Some(file) => (file, 0),
+                None => (open("xl.meta")?, *object.inline_offsets[holder.drive].get(inline_name)?),
+            };
             let position = holder.index.checked_sub(1).filter(|it| *it < codec.total())?;
             Some(Shard { position, file, offset })
         }));
@@ -73,7 +79,7 @@ impl Blocks {
         {
             return false;
         }
-        HighwayHasher::new(HASH_KEY).hash256(bytes).map(u64::to_le_bytes).as_flattened() == stored
+        hash_of_shard(bytes) == stored
     }
 
     fn read_block(&self, length: usize) -> io::Result<Vec<u8>> {

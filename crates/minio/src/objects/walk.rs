@@ -101,6 +101,14 @@ impl Walk {
                 Err(_) => Some(self.unreadable(&child, "the name is not UTF-8".to_owned())),
             };
         }
+        // MinIO follows links, so it may have served objects there.
+        if kind == FileType::Symlink && !META_FILES.contains(&&*name) {
+            let link = format!("{path}/{name}");
+            let has_link = |earlier: &Drive| earlier.path.join(&link).is_symlink();
+            let is_first = !self.drives.present().take(self.begun - 1).any(has_link);
+            let why = "it is a symbolic link, which is not followed";
+            return is_first.then(|| self.unreadable(&link, why.to_owned()));
+        }
         let path = path.clone();
         let is_ours = META_FILES.contains(&&*name) && self.is_first(drive, &path, &name);
         is_ours.then(|| self.drives.load(&self.bucket, &path, false))?
@@ -129,6 +137,8 @@ impl Walk {
 
     fn unreadable(&self, path: &str, why: String) -> Object {
         let key = path.get(self.bucket.len() + 1..).filter(|key| !key.is_empty());
-        Object::unreadable(key.unwrap_or("/"), why)
+        let key = key.unwrap_or("/");
+        self.drives.cache.keep_obstacle(&self.bucket, key, &why);
+        Object::unreadable(key, why)
     }
 }

@@ -13,6 +13,9 @@ pub struct Capacity {
 }
 
 impl Capacity {
+    /// The bytes that a metadata node keeps free, unless it has a setting for that.
+    pub const METADATA_RESERVE: u64 = 256 << 20;
+
     /// The bytes that a volume keeps free on a file system of this size, unless its server has a setting for that.
     pub fn default_reserve(total: u64) -> u64 {
         (total / 100).clamp(64 << 20, 4 << 30)

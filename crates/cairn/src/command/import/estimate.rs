@@ -3,13 +3,19 @@
 use crate::output::words::{format_bytes, format_count, format_duration};
 use import::{BucketReport, Estimate};
 use model::text::shell_word;
-use std::{collections::BTreeMap, time::Instant};
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
 
 /// The time for a version without its data, as that of so many bytes.
 const VERSION_BYTES: u64 = 64 << 10;
 
 /// The rate of a modest server, until the import has one of its own.
 const GUESSED_BYTES_PER_SECOND: u64 = 80 << 20;
+
+/// After this time the rate counts as known, however little is done.
+const SETTLING_TIME: Duration = Duration::from_mins(2);
 
 /// The most buckets that the steps name.
 const MAX_NAMED: usize = 20;
@@ -43,7 +49,8 @@ impl Forecast {
     pub fn update(&mut self, report: &BucketReport) -> String {
         self.done.insert(report.bucket.clone(), work(report.copied, report.copied_bytes));
         let done: u64 = self.done.values().sum();
-        if done == 0 || done >= self.total {
+        let is_early = done < self.total / 100 && self.began.elapsed() < SETTLING_TIME;
+        if done == 0 || is_early || done >= self.total {
             return String::new();
         }
         let share = done as f64 / self.total as f64;

@@ -40,6 +40,8 @@ pub struct Printer<'a> {
     pub estimate: Option<Estimate>,
     /// The ids of the differences that were not accepted.
     pub unaccepted_ids: Vec<String>,
+    /// The buckets that failed, or that have objects with a difference.
+    pub incomplete: BTreeSet<String>,
     /// The progress line on a terminal.
     line: Option<ProgressBar>,
     printed_at: Instant,
@@ -74,6 +76,7 @@ impl<'a> Printer<'a> {
             forecast: None,
             estimate: None,
             unaccepted_ids: Vec::new(),
+            incomplete: BTreeSet::new(),
             config,
             line: None,
             printed_at: Instant::now(),
@@ -171,6 +174,9 @@ impl<'a> Printer<'a> {
         for difference in &report.differences {
             self.unused_ids.remove(&difference.id);
             self.unaccepted_ids.extend((!difference.accepted).then(|| difference.id.clone()));
+        }
+        if report.failed || report.differences.iter().any(|it| it.name.is_some()) {
+            self.incomplete.insert(report.bucket.clone());
         }
         self.compared.add(&report.compared);
         self.not_compared.add(&report.not_compared);

@@ -51,7 +51,8 @@ pub async fn run(
         stopped,
         Duration::ZERO,
     ));
-    records.write(&Record::Unfinished { gateway: Some(url.clone()) })?;
+    let root = source.root.as_ref().map(|key| key.key_id.clone());
+    records.write(&Record::Unfinished { gateway: Some(url.clone()), root })?;
 
     tracing::warn!(
         "taking over MinIO's data: clients get 503 until all is copied, and MinIO's files stay as they are"
@@ -92,16 +93,19 @@ async fn copy(
                      to a file with `cairn secret export`, and name that file in CAIRN_SECRET_FILE"
                 );
             }
-            return records.finish(drives, estimate);
+            return records.finish(estimate, &printer.incomplete);
         }
         (Err(error), Some(estimate)) if error.kind == ErrorKind::Exhausted && !estimate.fits() => {
             tracing::error!("the takeover waits: {error}. Follow the steps above");
             return Ok(());
         }
-        (Err(error), _) => {
+        // A bucket that Cairn refuses, such as one with a reserved name, is a difference.
+        (Err(error), _)
+            if error.kind != ErrorKind::Invalid || printer.unaccepted_ids.is_empty() =>
+        {
             (format!("{error}. Remove the cause, and restart the server or run"), command)
         }
-        (Ok(()), _) => {
+        _ => {
             let acceptance = match &printer.unaccepted_ids {
                 ids if ids.len() > MAX_NAMED_IDS => "--accept-differences".to_owned(),
                 ids => format!("--accept {}", ids.join(",")),

@@ -1,12 +1,13 @@
 //! The record of a takeover. Each of MinIO's drives has it, so that the loss of a disk cannot make a partial copy look
 //! complete.
 
-use ::minio::{Drives, SYSTEM_BUCKET, has_data};
+use super::removal;
+use crate::secret::write_for_owner;
+use ::minio::{SYSTEM_BUCKET, has_data};
 use anyhow::{Context, Result};
 use client::Credentials;
 use disk::{Disk, OsDisk};
 use import::Estimate;
-use model::text::shell_word;
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,18 +15,18 @@ use std::{
     io::{self, ErrorKind},
     os::unix::fs::{DirBuilderExt, MetadataExt},
     path::{Path, PathBuf},
-    sync::Arc,
 };
 
 const FILE: &str = "takeover.json";
-const SCRIPT: &str = "remove-minio-files.sh";
 
 #[derive(Serialize, Deserialize)]
 #[serde(tag = "state", rename_all = "lowercase")]
 pub enum Record {
-    /// `gateway` is the URL at which the last start has served the import.
     Unfinished {
+        /// The URL at which the last start has served the import.
         gateway: Option<String>,
+        /// The ID of the key that the last start had for MinIO's root.
+        root: Option<String>,
     },
     Finished(Finished),
 }
@@ -81,6 +82,11 @@ impl Records {
         self.directories.iter().map(|directory| directory.join(Credentials::MINIO_DATA))
     }
 
+    /// The operator's credentials file that the server has written.
+    pub fn credentials(&self) -> Option<PathBuf> {
+        self.stores().map(|store| store.join(Credentials::FILE)).find(|file| file.exists())
+    }
+
     /// A disk that was away may have missed the finish. A broken disk matters only if no other has the record.
     pub fn read(&self) -> Result<Option<Record>> {
         let mut found = Ok(None);
@@ -98,11 +104,11 @@ impl Records {
     }
 
     pub fn write(&self, record: &Record) -> Result<()> {
-        self.write_file(FILE, &serde_json::to_vec_pretty(record)?)
+        self.write_file(FILE, &serde_json::to_string_pretty(record)?)
     }
 
     /// Fails only if no disk takes the file. An empty mount point gets none.
-    fn write_file(&self, name: &str, bytes: &[u8]) -> Result<()> {
+    fn write_file(&self, name: &str, text: &str) -> Result<()> {
         let mut is_written = false;
         let mut last_error = io::Error::from(ErrorKind::NotFound);
         for (directory, store) in self.directories.iter().zip(self.stores()) {
@@ -112,7 +118,7 @@ impl Records {
             let write = || {
                 DirBuilder::new().recursive(true).mode(0o700).create(&store)?;
                 OsDisk.sync_dir(directory)?;
-                disk::replace_file(&OsDisk, &store.join(name), bytes)
+                write_for_owner(&store.join(name), text, &store)
             };
             match write() {
                 Ok(()) => is_written = true,
@@ -130,30 +136,23 @@ impl Records {
     }
 
     /// Ends the takeover, after an import of all buckets and users. The server then opens its ports.
-    pub fn finish(&self, drives: &Arc<Drives>, estimate: &Estimate) -> Result<()> {
+    ///
+    /// `incomplete` are the buckets of which something was left out, with the operator's consent.
+    pub fn finish(&self, estimate: &Estimate, incomplete: &BTreeSet<String>) -> Result<()> {
         let buckets = estimate.buckets.iter().map(|bucket| {
             let (digest, disk_bytes) = (bucket.survey.digest.to_string(), bucket.survey.disk_bytes);
             (bucket.name.clone(), FinishedBucket { digest, disk_bytes })
         });
         let finished = Finished {
             starts: self.starts_of_minio(),
-            users: drives.users_digest().to_string(),
+            users: estimate.users_digest.unwrap_or_default().to_string(),
             buckets: buckets.collect(),
         };
-        self.write_file(SCRIPT, self.removal_script(&finished).as_bytes())?;
+        let unreadable = estimate.buckets.iter().filter(|bucket| bucket.survey.has_unreadable);
+        let incomplete = incomplete.iter().chain(unreadable.map(|bucket| &bucket.name)).collect();
+        let script = removal::script(&self.directories, finished.buckets.keys(), &incomplete);
+        self.write_file(removal::SCRIPT, &script)?;
         self.write(&Record::Finished(finished))
-    }
-
-    /// MinIO's own directory goes first, so that no MinIO starts on a part of its data.
-    fn removal_script(&self, finished: &Finished) -> String {
-        let mut script =
-            "# Removes MinIO's files. After that, MinIO cannot return.\nset -e\n".to_owned();
-        for name in [SYSTEM_BUCKET].into_iter().chain(finished.buckets.keys().map(String::as_str)) {
-            let paths = self.directories.iter().map(|directory| directory.join(name));
-            let words = paths.map(|path| shell_word(&path.to_string_lossy()));
-            script += &format!("rm -rf -- {}\n", Vec::from_iter(words).join(" "));
-        }
-        script
     }
 
     /// About the space that MinIO's files still take, and the script that removes them; `None` if they are gone.
@@ -162,7 +161,10 @@ impl Records {
         let buckets = finished.buckets.iter().filter(|(name, _)| exists(name));
         let bytes = buckets.map(|(_, bucket)| bucket.disk_bytes).reduce(u64::saturating_add);
         let bytes = bytes.or(exists(SYSTEM_BUCKET).then_some(0))?;
-        Some((bytes, self.stores().map(|store| store.join(SCRIPT)).find(|it| it.exists())?))
+        Some((
+            bytes,
+            self.stores().map(|store| store.join(removal::SCRIPT)).find(|it| it.exists())?,
+        ))
     }
 
     /// The names of the buckets that were taken over.
