@@ -32,9 +32,13 @@ def break_large(drives):
         flip(part)
 
 
-def remove_minios_files(cairn):
+def remove_minios_files(cairn, *options, code=0):
+    """Runs the script that the status names, and returns its errors."""
     [step] = printed_steps(cairn, ["minio_files"])
-    subprocess.run(shlex.split(re.search("`(sh .+)`", step["step"])[1]), check=True)
+    command = shlex.split(re.search("`(sh .+)`", step["step"])[1])
+    done = subprocess.run([*command, *options], capture_output=True, text=True)
+    assert done.returncode == code, done.stderr
+    return done.stderr
 
 
 def test_damage_beyond_the_parity_waits_until_it_is_accepted(drives):
@@ -58,9 +62,10 @@ def test_damage_beyond_the_parity_waits_until_it_is_accepted(drives):
         def accept():
             cairn.paste(command)
             cairn.ready()
+            assert re.search("photos.*--force", remove_minios_files(cairn, code=1))
             assert drives.files() == files
             # Otherwise the store does not count as healthy.
-            remove_minios_files(cairn)
+            remove_minios_files(cairn, "--force")
 
         follow(cairn, "takeover_unfinished", by_hand=accept, says="read the server's log", choose=None)
         rest = {name: about for name, about in drives.seen.items() if not name.startswith("photos/large")}
