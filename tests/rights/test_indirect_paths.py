@@ -113,6 +113,11 @@ def test_a_copy_needs_the_rights_for_what_it_inherits(writer, bucket, deny):
     assert swift(writer, "COPY", f"{bucket}/tagged", destination=f"{bucket}/secret/a").status == 201
 
 
+def test_discarding_a_snapshot_deletes_a_bucket(writer, bucket, deny):
+    deny("DeleteBucket", "")
+    assert not is_allowed_natively(writer, "bucket", "snapshot", f"{bucket}-source", bucket, "--discard")
+
+
 def test_a_snapshot_needs_every_version(writer, bucket, deny):
     assert is_allowed_natively(writer, "bucket", "snapshot", bucket, f"{bucket}-1")
     deny("GetObject*")
