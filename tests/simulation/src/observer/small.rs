@@ -101,10 +101,11 @@ pub(super) fn read_if_durable(
     let location =
         volumes.iter_mut().find_map(|volume| (volume.id() == Some(id)).then_some(volume))?;
     let path = VolumePaths::new(&location.root, VolumePaths::DIGITS).chunk(chunk);
-    if !location.device.is_durable(&path) {
-        return location.journaled(chunk).map(Bytes::from);
+    // A power cut may leave a torn file, which the next start replaces from the journal.
+    if let Some(bytes) = location.journaled(chunk) {
+        return Some(bytes.into());
     }
-    read(&location.device, &path)
+    read(&location.device, &path).filter(|_| location.device.is_durable(&path))
 }
 
 fn read(device: &DiskDevice, path: &Path) -> Option<Bytes> {
