@@ -28,6 +28,9 @@ const VERSION_BYTES: u64 = 2048;
 /// The space for the log of the metadata, which a takeover keeps on the same disks.
 const LOG_BYTES: u64 = 100 << 20;
 
+/// The part of that space which a new store fills with its ballast, a few seconds after it has advised the steps.
+const BALLAST_BYTES: u64 = 48 << 20;
+
 /// How long the volumes may take to report space that has become free.
 const REPORT_DELAY: Duration = Duration::from_secs(12);
 
@@ -53,10 +56,11 @@ impl Import<'_> {
         }
         let mut estimate = Estimate { buckets: sizes, room: None, users_digest };
         let may_follow_a_removal = is_checked && has_drives && !self.config.buckets.is_empty();
+        let for_metadata = if may_follow_a_removal { LOG_BYTES - BALLAST_BYTES } else { LOG_BYTES };
         let began = Instant::now();
         loop {
             let map = self.client.cluster().map().await.map_err(at_cluster)?;
-            estimate.room = room(&map, has_drives);
+            estimate.room = room(&map, has_drives.then_some(for_metadata));
             if estimate.fits() || !may_follow_a_removal || began.elapsed() > REPORT_DELAY {
                 break;
             }
@@ -136,19 +140,17 @@ async fn count(mut source: Bucket, versions: &AtomicU64) -> Result<Survey, Error
 }
 
 /// The bytes of objects that the default policy can still store, if each volume keeps its reserve. `None` if a provider
-/// decides that.
-fn room(map: &ClusterMap, shares_disks_with_metadata: bool) -> Option<u64> {
+/// decides that. `for_metadata` is what the metadata will need, if it is on the same disks.
+fn room(map: &ClusterMap, for_metadata: Option<u64>) -> Option<u64> {
     let method = map.policy(&map.default_policy).ok()?.method;
     let mut pool = map.pool_of(&map.default_policy).to_vec();
     if pool.iter().any(|volume| volume.is_remote()) {
         return None;
     }
     pool.retain(|volume| volume.takes_chunks());
-    let kept = |capacity| match Capacity::default_reserve(capacity) {
-        reserve if shares_disks_with_metadata => {
-            reserve.max(Capacity::METADATA_RESERVE) + LOG_BYTES
-        }
-        reserve => reserve,
+    let kept = |capacity| {
+        let reserve = Capacity::default_reserve(capacity);
+        for_metadata.map_or(reserve, |bytes| reserve.max(Capacity::METADATA_RESERVE) + bytes)
     };
     let free = pool.iter().map(|volume| volume.free.saturating_sub(kept(volume.capacity)));
     Some(largest_chunks(free.collect(), method.width()).saturating_mul(method.data() as u64))
