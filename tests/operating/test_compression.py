@@ -97,7 +97,8 @@ def test_a_pass_that_cannot_decompress_an_open_upload_fails(store):
 
 
 def put_from_pipe(store, bucket, name):
-    command = [store.binary, "object", "put", "-a", "main", bucket, name, "-", "--credentials", store.ready["credentials"]]
+    options = ["-a", "main", "--credentials", store.ready["credentials"]]
+    command = [store.binary, "object", "put", bucket, name, "-", *options]
     return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL)
 
 
@@ -130,7 +131,8 @@ def test_an_upload_that_was_cut_short_is_salvaged_up_to_its_last_whole_metachunk
         with put_from_pipe(store, bucket, "log") as put:
             put.stdin.write(TEXT[:2_500_000])
             put.stdin.flush()
-            wait_until("two metachunks are stored", lambda: len(list(Path(store.data).glob("volumes/*/chunks/*/*"))) == 12)
+            wait_until("two metachunks are stored",
+                       lambda: len(list(Path(store.data).glob("volumes/*/chunks/*/*"))) == 12)
             put.kill()
         assert chunk_bytes(store) < 2 << 20
         restore(store, backup)

@@ -223,14 +223,16 @@ OPERATIONS = {
         console=f"POST settings?{IN_BUCKET}&do=quota&quota=5000B"),
     "purge a bucket": Operation(
         "s3:DeleteObjectVersion s3:DeleteObject", WRITERS, TENANTS, given=BUCKET,
-        command="bucket purge -a default $n --keep 1", console=f"POST maintenance?{IN_BUCKET}&do=purge&keep=1&sure=yes"),
+        command="bucket purge -a default $n --keep 1",
+        console=f"POST maintenance?{IN_BUCKET}&do=purge&keep=1&sure=yes"),
     "count a bucket again": Operation(
         "cairn:RefreshContainer", WRITERS, given=BUCKET,
         command="bucket refresh -a default $n", console=f"POST maintenance?{IN_BUCKET}&do=refresh"),
     "take a snapshot": Operation(
         "s3:CreateBucket s3:GetObject cairn:SetFrozen", WRITERS, given=BUCKET,
         is_done=lambda state, n: f"{n}-copy" in state.buckets,
-        command="bucket snapshot -a default $n $n-copy", console=f"POST maintenance?{IN_BUCKET}&do=snapshot&to=$n-copy"),
+        command="bucket snapshot -a default $n $n-copy",
+        console=f"POST maintenance?{IN_BUCKET}&do=snapshot&to=$n-copy"),
     "delete a bucket": Operation(
         "s3:DeleteBucket", WRITERS, TENANTS, given=BUCKET, is_done=lambda state, n: n not in state.buckets,
         api=("DeleteBucket", named_bucket()), command="bucket delete -a default $n",

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from swiftclient import ClientException
 
-from support.data import unique
+from support.data import content, unique
 from support.minio_server import PASSWORD, Minio
 from support.store import MIB, Store, raises_s3_error
 from support.waiting import eventually
