@@ -30,7 +30,7 @@ groups:
         annotations: {summary: "A partition has no census, so the redundancy of its objects is unknown: run `cairn cluster health`"}
       # Left out are notes, planned work, and the findings that another rule reports.
       - alert: CairnFinding
-        expr: max by (kind) (cairn_findings{kind!~"problem|replication_behind|draining|volume_empty|host_paused|shared_disk|cheaper_code|stronger_goal|log_time_ahead|clock_unconfirmed"}) > 0 unless on (kind) cairn_problems > 0
+        expr: max by (kind) (cairn_findings{kind!~"problem|replication_behind|draining|volume_empty|host_paused|shared_disk|cheaper_code|stronger_goal|log_time_ahead|clock_unconfirmed|minio_files"}) > 0 unless on (kind) cairn_problems > 0
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "The health check reports {{ $labels.kind }}: run `cairn cluster health` for the next step"}

@@ -136,7 +136,7 @@ def test_an_upload_that_was_cut_short_is_salvaged_up_to_its_last_whole_metachunk
             put.kill()
         assert chunk_bytes(store) < 2 << 20
         restore(store, backup)
-        store.cairn("recovery", "claim", "found", "--secret-file", f"{store.data}/secret")
+        store.cairn("recovery", "claim", "found", "--secret-file", f"{store.data}/secret", code=1)
         [found] = store.user().client().list_objects_v2(Bucket="found")["Contents"]
         assert store.user().read("found", found["Key"]) == TEXT[:2 << 20]
 

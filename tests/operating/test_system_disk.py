@@ -209,7 +209,7 @@ def test_without_a_quorum_of_copies_objects_are_read_only_and_keys_can_be_revoke
         wait_until("status fails", lambda: "metadata_not_copied" in store.json("cluster", "status")["problem_kinds"])
         with raises_s3_error(503):
             user.client().delete_object(Bucket=bucket, Key="a")
-        assert b"is in effect, but" in store.cairn("key", "delete", leaver.access_key, "--timeout", "2s", code=1)
+        assert b"is in effect, but" in store.cairn("key", "delete", leaver.access_key, "--timeout", "8s", code=1)
 
         store.stop()
         store.start()

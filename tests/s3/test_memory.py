@@ -9,7 +9,7 @@ import resource
 import subprocess
 
 from support.daemon import log_errors
-from support.data import content, md5
+from support.data import content, md5, noise
 from support.signer import Request, Response, sha256
 from support.store import MIB, serving
 from support.temporary import TemporaryServer
@@ -74,8 +74,8 @@ def test_aborting_half_of_64_uploads_leaves_no_chunks_of_them():
 
 
 def abort_half_of_64_uploads(store, gateway, main, bucket):
-    # Together they are more than the limit.
-    data, before = content("crowd", 5 * MIB), len(chunk_files(store))
+    # Together they are more than the limit. The volumes must grow by their size, so they do not compress.
+    data, before = noise("crowd", 5 * MIB), len(chunk_files(store))
     headers = {"content-length": len(data), "x-amz-content-sha256": sha256(data)}
     keys = [f"{number:02}" for number in range(64)]
 

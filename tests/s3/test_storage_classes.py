@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from support.data import content
+from support.data import noise
 from support.objects import BY_CLUSTER, LARGE, Key, by_customer, set_versioning
 from support.store import Store, User, raises_s3_error
 from support.waiting import eventually
@@ -17,7 +17,7 @@ from support.waiting import eventually
 PAST = datetime(2020, 1, 1, tzinfo=UTC)
 
 # Too large for a pack.
-CHUNKED = content(1, 300_000)
+CHUNKED = noise(1, 300_000)
 
 SETTINGS = """
 [server]

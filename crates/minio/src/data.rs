@@ -1,17 +1,16 @@
 //! Reads the data of a version. For each part: join the shards, decrypt, decompress.
 
 mod frames;
-pub(crate) mod packets;
 pub(crate) mod shards;
 
 pub use frames::decompress;
 
-use crate::{Drives, Object, invalid};
+use crate::{
+    Drives, Object, invalid, packets,
+    pieces::{Pieces, cut},
+};
 use shards::Blocks;
 use std::{io, ops::Range, sync::Arc};
-
-/// Bytes in pieces of at most 16 MiB. The caller stops at the first error.
-pub type Pieces = Box<dyn Iterator<Item = io::Result<Vec<u8>>> + Send>;
 
 impl Drives {
     /// A range of the data of `object.versions[version]`. The pieces have exactly its length, or end with an error.
@@ -77,63 +76,4 @@ pub(crate) fn read_part(
         pieces = decompress(pieces);
     }
     Ok(cut(pieces, range.start - plain_start, range.end - range.start))
-}
-
-/// Drops `skipped` bytes, and then yields exactly `length`.
-fn cut(mut pieces: Pieces, mut skipped: u64, mut length: u64) -> Pieces {
-    Box::new(std::iter::from_fn(move || {
-        while length > 0 {
-            let mut piece = match pieces.next().unwrap_or_else(|| Err(ends_early())) {
-                Ok(piece) => piece,
-                error => return Some(error),
-            };
-            let dropped = skipped.min(piece.len() as u64);
-            skipped -= dropped;
-            piece.drain(..dropped as usize);
-            piece.truncate(length.min(piece.len() as u64) as usize);
-            length -= piece.len() as u64;
-            if !piece.is_empty() {
-                return Some(Ok(piece));
-            }
-        }
-        None
-    }))
-}
-
-fn ends_early() -> io::Error {
-    invalid("the data ends early")
-}
-
-/// Cuts pieces into the units of the next layer.
-struct Splitter {
-    pieces: Pieces,
-    piece: Vec<u8>,
-    used: usize,
-}
-
-impl Splitter {
-    fn new(pieces: Pieces) -> Self {
-        Self { pieces, piece: Vec::new(), used: 0 }
-    }
-
-    fn is_at_end(&mut self) -> io::Result<bool> {
-        while self.used == self.piece.len() {
-            let Some(piece) = self.pieces.next() else { return Ok(true) };
-            (self.piece, self.used) = (piece?, 0);
-        }
-        Ok(false)
-    }
-
-    fn take(&mut self, length: usize) -> io::Result<Vec<u8>> {
-        let mut bytes = Vec::with_capacity(length);
-        while bytes.len() < length {
-            if self.is_at_end()? {
-                return Err(ends_early());
-            }
-            let end = self.piece.len().min(self.used + length - bytes.len());
-            bytes.extend_from_slice(&self.piece[self.used..end]);
-            self.used = end;
-        }
-        Ok(bytes)
-    }
 }

@@ -9,6 +9,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
+/// The directory with MinIO's own files.
+pub const SYSTEM_BUCKET: &str = ".minio.sys";
+
 const READ: OFlags = OFlags::RDONLY.union(OFlags::CLOEXEC);
 
 pub struct Drive {

@@ -2,7 +2,7 @@
 
 use crate::{
     MasterKey,
-    drive::{Drive, is_missing},
+    drive::{Drive, SYSTEM_BUCKET, is_missing},
     invalid,
     meta::decode,
     objects::ObjectCache,
@@ -14,9 +14,6 @@ use std::{
     io::{self, Read},
     path::{Path, PathBuf},
 };
-
-/// The directory with MinIO's own files.
-pub const SYSTEM_BUCKET: &str = ".minio.sys";
 
 /// The limit of `format.json`, and of the record of a healing.
 const MAX_FILE_BYTES: u64 = 16 << 20;

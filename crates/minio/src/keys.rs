@@ -1,6 +1,6 @@
 //! MinIO's keys: the master key opens a data key, which opens the key of an object.
 
-use crate::{Encryption, data::packets, fragments, invalid, meta::Metadata};
+use crate::{drive::SYSTEM_BUCKET, fragments, invalid, meta::Metadata, packets};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use ring::{
     aead::{AES_256_GCM, Aad, Algorithm, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey},
@@ -15,6 +15,13 @@ pub const SEALED_KEY_OF_KMS: &str = "server-side-encryption-kms-sealed-key";
 const VARIABLE: &str = "MINIO_KMS_SECRET_KEY";
 
 type Key = [u8; 32];
+
+/// How a version is encrypted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Encryption {
+    S3,
+    Kms,
+}
 
 /// The key in `MINIO_KMS_SECRET_KEY`.
 #[derive(Clone)]
@@ -120,7 +127,7 @@ impl MasterKey {
             Some((serde_json::from_slice::<FileHeader>(header).ok()?, sealed))
         };
         let (header, sealed) = split().ok_or_else(|| invalid("it has an unknown encryption"))?;
-        let context = [(crate::SYSTEM_BUCKET.into(), format!("{}/{name}", crate::SYSTEM_BUCKET))];
+        let context = [(SYSTEM_BUCKET.into(), format!("{}/{name}", SYSTEM_BUCKET))];
         let key = Self::required(key)?.open_data_key(&base64(header.kmskey)?, &context.into())?;
         let is_aes = header.algorithm.starts_with("AES");
         let key = aead_key(if is_aes { &AES_256_GCM } else { &CHACHA20_POLY1305 }, &key)?;

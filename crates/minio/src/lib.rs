@@ -3,7 +3,7 @@
 //! - `drives` identifies the drives, and `drive` opens files without leaving one.
 //! - `meta` parses the file `xl.meta`, which has all versions of an object.
 //! - `objects` finds the objects, and decides by a vote of the drives which versions they have.
-//! - `data` joins the shards of a version, decrypts and decompresses them.
+//! - `data` joins the shards of a version, decrypts them with `keys` and `packets`, and decompresses them.
 //! - `settings` and `users` read the objects in which MinIO keeps its own state.
 //!
 //! `FORMAT.md` describes the files.
@@ -15,16 +15,20 @@ pub mod fragments;
 mod keys;
 mod meta;
 mod objects;
+mod packets;
+mod pieces;
 mod settings;
 mod survey;
 #[cfg(test)]
 mod tests;
 mod users;
 
-pub use data::{Pieces, decompress};
-pub use drives::{Drives, SYSTEM_BUCKET, has_data};
-pub use keys::MasterKey;
-pub use objects::{Content, Encryption, Object, Version, Walk};
+pub use data::decompress;
+pub use drive::SYSTEM_BUCKET;
+pub use drives::{Drives, has_data};
+pub use keys::{Encryption, MasterKey};
+pub use objects::{Content, Object, Version, Walk};
+pub use pieces::Pieces;
 pub use settings::BucketSettings;
 pub use survey::Survey;
 

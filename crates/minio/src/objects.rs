@@ -4,7 +4,7 @@ mod content;
 pub(crate) mod vote;
 mod walk;
 
-pub use content::{Content, Encryption};
+pub use content::Content;
 pub use walk::Walk;
 
 use crate::{

@@ -21,7 +21,7 @@ Examples:
   cairn import /mnt/minio1 /mnt/minio2 --gateway https://cairn:9000 --users --finish")]
 pub struct ImportArgs {
     /// S3 endpoint of the source, or its Swift storage URL, or the directories of a stopped MinIO
-    #[arg(value_name = "URL|DIR", required = true)]
+    #[arg(id = "url", value_name = "URL|DIR", required = true)]
     pub source: Vec<String>,
     /// File with the source's S3 key, as the lines key_id = "…" and key = "…"
     #[arg(long, value_name = "FILE")]

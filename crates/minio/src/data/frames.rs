@@ -1,7 +1,9 @@
 //! Decompresses a stream of S2 or Snappy. The library's own reader takes as much memory as a frame asks for.
 
-use super::{Pieces, Splitter};
-use crate::invalid;
+use crate::{
+    invalid,
+    pieces::{Pieces, Splitter},
+};
 use crc_fast::CrcAlgorithm::Crc32Iscsi;
 use std::io;
 

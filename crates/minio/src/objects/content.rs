@@ -1,11 +1,10 @@
 //! What a record means: the size, the ETag and the headers that a client sees.
 
 use crate::{
-    MasterKey,
-    data::packets,
-    invalid,
-    keys::{ObjectKey, SEALED_KEY_OF_KMS, SEALED_KEY_OF_S3},
+    MasterKey, invalid,
+    keys::{Encryption, ObjectKey, SEALED_KEY_OF_KMS, SEALED_KEY_OF_S3},
     meta::{Layout, Metadata, Record},
+    packets,
 };
 use std::io;
 
@@ -34,13 +33,6 @@ const MAX_BLOCK_BYTES: u64 = 16 << 20;
 
 /// MinIO's limit for an object.
 const MAX_BYTES: u64 = 50 << 40;
-
-/// How a version is encrypted.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Encryption {
-    S3,
-    Kms,
-}
 
 /// A version that can be read.
 pub struct Content {

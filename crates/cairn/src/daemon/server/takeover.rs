@@ -90,7 +90,8 @@ async fn copy(
             if !has_external_secret && estimate.buckets.iter().any(|it| it.survey.has_encrypted) {
                 tracing::warn!(
                     "MinIO's key was outside the disks, but Cairn's secret is on them: to keep it elsewhere, write it \
-                     to a file with `cairn secret export`, and name that file in CAIRN_SECRET_FILE"
+                     to a file with `cairn secret export DIR/_cairn/secret --out FILE`, and name that file in \
+                     CAIRN_SECRET_FILE"
                 );
             }
             return records.finish(estimate, &printer.incomplete);

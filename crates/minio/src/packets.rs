@@ -1,7 +1,10 @@
 //! Decrypts MinIO's format DARE 2: packets of 64 KiB, each with a header and a tag.
 
-use super::{Pieces, Splitter};
-use crate::{invalid, keys::aead_key};
+use crate::{
+    invalid,
+    keys::aead_key,
+    pieces::{Pieces, Splitter},
+};
 use ring::aead::{AES_256_GCM, Aad, CHACHA20_POLY1305, Nonce};
 use std::io;
 
