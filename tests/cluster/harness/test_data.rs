@@ -10,7 +10,7 @@ pub fn seeded_bytes(seed: u64, length: usize) -> Vec<u8> {
     let mut bytes = noise(seed, length);
     for (number, run) in bytes.chunks_mut(100_000).enumerate() {
         // Each line keeps some noise, so that a misplaced block is noticed.
-        let lines = run.chunks_exact_mut(TEXT.len() + 4);
+        let lines = run.as_chunks_mut::<{ TEXT.len() + 4 }>().0.iter_mut();
         match number % 10 {
             2 => lines.for_each(|line| line[4..].copy_from_slice(TEXT)),
             3 => lines.for_each(|line| line[4..].fill(0)),

@@ -199,7 +199,7 @@ fn parts_document(content: &Content) -> Bytes {
     xml.element("ObjectParts", |xml| {
         for size in &content.part_sizes {
             xml.element("Part", |xml| {
-                xml.text("Size", &size.to_string());
+                xml.text("Size", size.to_string());
             });
         }
     });
