@@ -137,8 +137,9 @@ def test_an_upload_that_was_cut_short_is_salvaged_up_to_its_last_whole_metachunk
         assert chunk_bytes(store) < 2 << 20
         restore(store, backup)
         store.cairn("recovery", "claim", "found", "--secret-file", f"{store.data}/secret", code=1)
-        [found] = store.user().client().list_objects_v2(Bucket="found")["Contents"]
-        assert store.user().read("found", found["Key"]) == TEXT[:2 << 20]
+        s3 = store.user().client()
+        [found] = s3.list_objects_v2(Bucket="found")["Contents"]
+        assert s3.get_object(Bucket="found", Key=found["Key"])["Body"].read() == TEXT[:2 << 20]
 
 
 def test_drop_lost_keeps_the_readable_objects_of_a_compressed_pack():
