@@ -1,15 +1,17 @@
 """The printed steps lead to a healthy store. These are the findings that no test of their own feature provokes."""
 
 import os
+import select
 import shutil
 import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 from pathlib import Path
 
 import pytest
 
-from support.advice import document, follow, paste, printed_steps
+from support.advice import document, follow, paste, printed_steps, run
 from support.alerts import Receiver
 from support.build import binary
 from support.clocks import wrong_clock
@@ -20,7 +22,7 @@ from support.sets import SetCluster
 from support.sites import two_sites
 from support.store import Store
 from support.temporary import tmpfs
-from support.waiting import wait_until
+from support.waiting import TIMEOUT_SECONDS, wait_until
 from support.webhooks import notify, webhook
 
 
@@ -157,6 +159,24 @@ def test_a_goal_follows_the_hardware(tmp_path):
         list_disks(store, disks.paths)
         restart(store)
         follow(store, "goal_unreachable", agrees=True)
+
+
+def test_a_goal_is_set_although_the_map_changes_before_the_answer():
+    with Store("--partitions", "1") as store:
+        keyboard, terminal = os.openpty()
+        with ThreadPoolExecutor() as pool, open(keyboard, "r+b", buffering=0) as user, open(terminal):
+            command = pool.submit(run, store, "redundancy", "set", "--disk-failures", "1", "--force", terminal=terminal)
+            shown = b""
+            while b"Apply?" not in shown:
+                assert select.select([user], [], [], TIMEOUT_SECONDS)[0], shown
+                shown += user.read(4096)
+            epoch = store.json("cluster", "status")["epoch"]
+            store.cairn("volume", "lock", "1")
+            store.cairn("volume", "unlock", "1")
+            assert store.json("cluster", "status")["epoch"] > epoch
+            user.write(b"y\n")
+            assert command.result().returncode == 0, user.read(4096)
+        assert b"the loss of 1 disk" in store.cairn("redundancy", "show")
 
 
 @pytest.mark.needs("faketime")

@@ -7,6 +7,9 @@ use diagnosis::{GoalPlan, GoalRequest};
 use model::{Goal, Policy};
 use proto::v1;
 
+/// How often a plan is made again because the cluster map has changed.
+const MAX_RENEWALS: usize = 5;
+
 impl Cluster {
     /// Runs a census (redundancy scan), chooses the code for a redundancy goal, and predicts the effect of setting the
     /// goal. Changes nothing.
@@ -22,9 +25,23 @@ impl Cluster {
     /// [`Survey::goal_statuses`](crate::Survey::goal_statuses) shows the progress.
     ///
     /// # Errors
-    /// [`Error::Conflict`] if the cluster map has changed since the plan.
+    /// [`Error::Conflict`] if the cluster has changed so much that a new plan would differ.
     #[boxed]
     pub async fn set_goal(&self, plan: &GoalPlan) -> Result<(), Error> {
+        let mut plan = plan.clone();
+        for _ in 0..MAX_RENEWALS {
+            let conflict = match self.propose_goal(&plan).await {
+                Err(conflict @ Error::Conflict(_)) => conflict,
+                outcome => return outcome,
+            };
+            // Every change of a volume outdates a plan, and an operator takes a while to answer.
+            let renewed = plan.renewed(&self.count(CENSUS_TIMEOUT).await?);
+            plan = renewed.filter(|new| new.epoch != plan.epoch).ok_or(conflict)?;
+        }
+        self.propose_goal(&plan).await
+    }
+
+    async fn propose_goal(&self, plan: &GoalPlan) -> Result<(), Error> {
         let GoalPlan { policy, failures, replaces, epoch, method, chunk_blocks, .. } = plan.clone();
         let request = v1::SetGoalRequest {
             request_id: self.metadata.request_id(),

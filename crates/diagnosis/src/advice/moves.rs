@@ -2,11 +2,16 @@
 
 use super::volume_arguments;
 use crate::{
-    Finding, GoalRequest, Obstacle, Survey, Text, Topic, goal::goal_flags, words::format_count,
-    words::text::text,
+    Finding, GoalRequest, Obstacle, Survey, Text, Topic, goal::goal_flags, health::is_target,
+    words::format_count, words::text::text,
 };
 use model::{Administrative, Liveness, PolicyName, Volume, VolumeId, trial::is_trial};
 use std::collections::BTreeSet;
+
+/// Whether a volume has registered, and its server has not reported on it yet.
+fn awaits_first_heartbeat(volume: &Volume) -> bool {
+    is_target(volume) && !volume.is_remote() && volume.vitals.scrub.is_none()
+}
 
 impl Survey {
     /// Whether a trial volume has no chunks in use and gets none, so that its server is about to remove it.
@@ -30,6 +35,9 @@ impl Survey {
         let volumes = Vec::from_iter(in_use.iter().map(|volume| volume.id));
         let remedy = if in_use.iter().all(|it| it.administrative == Administrative::Draining) {
             "wait until the trial volumes are drained".into()
+        } else if self.volumes().any(awaits_first_heartbeat) {
+            // New volumes register one by one. Advice for only some of them would be a weaker code.
+            "wait until all listed disks have reported".into()
         } else {
             self.step_to_drain(&volumes)
         };

@@ -119,6 +119,24 @@ impl GoalPlan {
         flags
     }
 
+    /// The plan for the same request in a newer survey, if that still decides what this one does.
+    pub fn renewed(&self, survey: &Survey) -> Option<Self> {
+        let new = survey.goal_plan(&self.request).ok()?;
+        let has_same_goal = new.policy == self.policy
+            && new.failures == self.failures
+            && new.previous == self.previous
+            && new.replaces == self.replaces
+            && new.make_default == self.make_default;
+        let has_same_layout = new.method == self.method
+            && new.chunk_blocks == self.chunk_blocks
+            && new.class == self.class;
+        let has_same_risks = new.keeps_quorum == self.keeps_quorum
+            && new.shared_disks == self.shared_disks
+            && new.weakens() == self.weakens()
+            && new.unavailable.iter().all(|volume| self.unavailable.contains(volume));
+        (has_same_goal && has_same_layout && has_same_risks).then_some(new)
+    }
+
     /// Whether the plan lowers the present goal, or the redundancy of stored data further than that goal does.
     pub fn weakens(&self) -> bool {
         self.weakens_further

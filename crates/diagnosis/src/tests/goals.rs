@@ -113,6 +113,33 @@ fn plan_has_the_code_the_space_and_the_work() {
 }
 
 #[test]
+fn a_plan_is_renewed_only_if_it_decides_the_same() {
+    let mut survey = cluster(1, 6);
+    let shown = plan(&survey, 0, 2).unwrap();
+    map_of(&mut survey).epoch += 1;
+    let renewed = shown.renewed(&survey).unwrap();
+    assert_eq!((renewed.epoch, renewed.method), (shown.epoch + 1, shown.method));
+
+    map_of(&mut survey).volumes[0].liveness = Liveness::Down;
+    assert_eq!(shown.renewed(&survey), None);
+    assert_eq!(shown.renewed(&cluster(1, 5)), None);
+}
+
+#[test]
+fn trial_volumes_get_no_advice_while_the_listed_disks_register() {
+    let mut survey = cluster(1, 4);
+    let trial = &mut map_of(&mut survey).volumes[0];
+    trial.location = model::trial::location("host1", 1).unwrap();
+    trial.standing.drive = Some(Drive { path: "/data/volumes/1".into(), ..Drive::default() });
+    let step = |survey: &Survey| survey.trial_warning().unwrap().note().text;
+    for reported in 0..4 {
+        assert!(step(&survey).contains("wait until all listed disks"), "{}", step(&survey));
+        map_of(&mut survey).volumes[reported].vitals.scrub = Some(Default::default());
+    }
+    assert!(step(&survey).contains("cairn volume drain 1"), "{}", step(&survey));
+}
+
+#[test]
 fn a_plan_needs_no_second_consent_for_what_the_present_goal_has_yet_to_rewrite() {
     assert!(plan(&cluster(1, 3), 0, 1).unwrap().weakens());
     let mut survey = with_goal(cluster(1, 3), 0, 1);
