@@ -1817,6 +1817,9 @@ pub struct DiscardSnapshotRequest {
     /// Absent: any job.
     #[prost(bytes = "vec", optional, tag = "4")]
     pub job: ::core::option::Option<::prost::alloc::vec::Vec<u8>>,
+    /// The ID of the container that the snapshot must be of. Absent: any container.
+    #[prost(bytes = "vec", optional, tag = "5")]
+    pub source: ::core::option::Option<::prost::alloc::vec::Vec<u8>>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ListObjectsRequest {

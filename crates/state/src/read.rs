@@ -55,7 +55,7 @@ pub use cluster::{
 pub use container::{
     bucket_usage, bucket_usages, find_container, find_containers, irreversible_changes,
     list_objects, list_objects_with_writers, list_snapshot_target, lost_history, may_have_blobs,
-    policies_in_use, search_objects, show_container, show_snapshot_target,
+    policies_in_use, search_objects, show_container, show_snapshot_target, unfinished_snapshot,
 };
 pub use expiry::{ExpiryCursor, ExpiryPage, delayed_expiry, expired, expiry_entries};
 pub use iam::{

@@ -70,7 +70,8 @@ impl Client {
         }
     }
 
-    /// Deletes the partial target of an interrupted snapshot, instead of resuming it.
+    /// Deletes the partial target of an interrupted snapshot, whatever its source. See also
+    /// [`SnapshotContainer::discard`].
     ///
     /// # Errors
     /// [`Error::NoSuchContainer`] if there is no unfinished snapshot with this target.
@@ -80,25 +81,30 @@ impl Client {
         account: &AccountName,
         container: &ContainerName,
     ) -> Result<Removed, Error> {
-        let handle = self.handle(account, container);
-        let mut removed = Removed::default();
-        loop {
-            let request = v1::DiscardSnapshotRequest {
-                request_id: handle.metadata.request_id(),
-                account: account.to_string(),
-                container: container.to_string(),
-                job: None,
-            };
-            // Not the handle's route, whose error would advise creating the container.
-            let route = CallRoute::Slot(ContainerId::of(account, container).slot());
-            let metadata = &handle.metadata;
-            let response =
-                call!(metadata, route, Write, MetadataClient::discard_snapshot, request).await?;
-            removed.versions += u64::from(response.versions);
-            removed.markers += u64::from(response.markers);
-            if response.complete {
-                return Ok(removed);
-            }
+        discard(&self.handle(account, container), None).await
+    }
+}
+
+/// Deletes a partial target in steps. With `source`, only that of a snapshot of this container.
+async fn discard(target: &ContainerHandle, source: Option<ContainerId>) -> Result<Removed, Error> {
+    let ContainerHandle { metadata, account, container, .. } = target;
+    let mut removed = Removed::default();
+    loop {
+        let request = v1::DiscardSnapshotRequest {
+            request_id: metadata.request_id(),
+            account: account.to_string(),
+            container: container.to_string(),
+            job: None,
+            source: source.map(|id| id.0.to_vec()),
+        };
+        // Not the handle's route, whose error would advise creating the container.
+        let route = CallRoute::Slot(ContainerId::of(account, container).slot());
+        let response =
+            call!(metadata, route, Write, MetadataClient::discard_snapshot, request).await?;
+        removed.versions += u64::from(response.versions);
+        removed.markers += u64::from(response.markers);
+        if response.complete {
+            return Ok(removed);
         }
     }
 }
@@ -131,6 +137,17 @@ impl SnapshotContainer {
     pub fn lease(mut self, lease: Duration) -> Self {
         self.lease = lease;
         self
+    }
+
+    /// Deletes what an interrupted attempt at this snapshot has left, instead of resuming it.
+    ///
+    /// # Errors
+    /// [`Error::NoSuchContainer`] if there is no unfinished snapshot with this target, and [`Error::Conflict`] if it
+    /// has another source.
+    #[boxed]
+    pub async fn discard(self) -> Result<Removed, Error> {
+        let source = ContainerId::of(&self.source.account, &self.source.container);
+        discard(&self.target, Some(source)).await
     }
 
     async fn run(self) -> Result<Snapshot, Error> {

@@ -187,7 +187,10 @@ async fn interrupted_snapshot_can_be_discarded() {
     wait_for("the first copies", || cluster.chunk_file_count() > files + 60).await;
     job.abort();
     assert!(job.await.unwrap_err().is_cancelled(), "the job finished before it was interrupted");
-    client.discard_snapshot(&acme, &snap).await.unwrap();
+    let of_another = client.snapshot_container(&acme, &container("other"), &acme, &snap);
+    let of_another = of_another.discard().await;
+    assert!(matches!(of_another, Err(Error::Conflict(_))), "{of_another:?}");
+    client.snapshot_container(&acme, &stones, &acme, &snap).discard().await.unwrap();
     client.thaw_container(&acme, &stones).await.unwrap();
     client.put_object(&acme, &snap, &object("o"), "x").await.unwrap();
     cluster.stop().await;

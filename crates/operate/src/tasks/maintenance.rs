@@ -126,6 +126,20 @@ impl SnapshotBucket {
         })
     }
 
+    /// Deletes this snapshot after an interruption, instead of resuming it.
+    pub async fn discard(&self, cx: &TaskContext) -> Result<Removed, Error> {
+        let Self { account, bucket, to_account, to_bucket, .. } = self;
+        let snapshot = cx.client.snapshot_container(account, bucket, to_account, to_bucket);
+        snapshot.discard().await.map_err(|error| match error {
+            Error::NoSuchContainer(_) => {
+                let message =
+                    logging::printable(&format!("no interrupted snapshot is called {to_bucket}"));
+                Error::from(model::Error::new(ErrorKind::NotFound, Subject::Request, message))
+            }
+            other => other,
+        })
+    }
+
     async fn check_versions(&self, cx: &TaskContext) -> Result<(), Error> {
         let list = cx.client.list_objects(&self.account, &self.bucket);
         let mut entries = list.versions(true).properties(true).entries();
@@ -147,22 +161,6 @@ impl SnapshotBucket {
         }
         Ok(count)
     }
-}
-
-/// Deletes the target of an interrupted snapshot.
-pub async fn discard_snapshot(
-    cx: &TaskContext,
-    account: &AccountName,
-    snapshot: &ContainerName,
-) -> Result<Removed, Error> {
-    cx.client.discard_snapshot(account, snapshot).await.map_err(|error| match error {
-        Error::NoSuchContainer(_) => {
-            let message =
-                logging::printable(&format!("no interrupted snapshot is called {snapshot}"));
-            Error::from(model::Error::new(ErrorKind::NotFound, Subject::Request, message))
-        }
-        other => other,
-    })
 }
 
 /// Rejects a copy into another account if the object's data is in other objects of the source account.

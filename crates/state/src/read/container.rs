@@ -240,6 +240,16 @@ fn snapshot_target(
     Err(container::missing(id).into())
 }
 
+/// The source and the job of the unfinished snapshot with this target.
+pub fn unfinished_snapshot(
+    view: &dyn Read,
+    target: &ContainerId,
+) -> Result<Option<(ContainerId, JobId)>, Failure> {
+    let record = container::read_including_hidden(view, target)?;
+    let snapshot = record.and_then(|record| record.snapshot).filter(|snapshot| snapshot.hidden);
+    Ok(snapshot.map(|snapshot| (snapshot.source, snapshot.job)))
+}
+
 /// A page of the objects in the hidden target of a snapshot, for the job that makes it.
 pub fn list_snapshot_target(
     view: &dyn Read,

@@ -10,8 +10,8 @@ use crate::{
     },
 };
 use model::{
-    AccountName, Container, ContainerId, Description, Error, JobId, ListQuery, ObjectEntry,
-    Properties, Protection, UploadId, Version, VersionId, level,
+    AccountName, Container, ContainerId, Description, Error, ErrorKind, JobId, ListQuery,
+    ObjectEntry, Properties, Protection, Subject, UploadId, Version, VersionId, level,
 };
 use proto::{
     convert::{part_refs_from, properties_from, timeline_from},
@@ -175,11 +175,25 @@ impl Services {
         &self,
         message: v1::DiscardSnapshotRequest,
     ) -> Result<v1::FlushResponse, RequestError> {
-        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let (_, name, container) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&container)?;
+        let mut job = message.job.as_deref().map(JobId::try_from).transpose()?;
+        if let Some(wanted) = message.source.as_deref().map(ContainerId::try_from).transpose()?
+            && let view = partition.linearizable_view().await?
+            && let Some((source, holder)) = state::read::unfinished_snapshot(&*view, &container)?
+        {
+            if source != wanted {
+                let text = format!(
+                    "the interrupted snapshot {name} is of another bucket: name that as the source"
+                );
+                return Err(Error::new(ErrorKind::Conflict, Subject::Container, text).into());
+            }
+            // The command then fails if another snapshot takes the target over in the meantime.
+            job = job.or(Some(holder));
+        }
         let command = Command::DiscardSnapshot(DiscardSnapshot {
             container,
-            job: message.job.map(|job| JobId::try_from(&job[..])).transpose()?,
+            job,
             delete_grace: self.delete_grace_micros(),
         });
         flush_response(self.propose(partition, &message.request_id, command).await?)

@@ -207,11 +207,16 @@ impl MaintenanceContext<'_> {
             Some(account) => input::account(account)?,
             None => self.account.clone(),
         };
+        let task = SnapshotBucket {
+            account: self.account.clone(),
+            bucket: container,
+            to_account,
+            to_bucket: to_container,
+            lease: args.lease.map(|lease| lease.0),
+        };
         if args.discard {
-            let removed =
-                operate::tasks::maintenance::discard_snapshot(cx, &to_account, &to_container)
-                    .await?;
-            let (account, container) = (to_account.as_str(), to_container.as_str());
+            let removed = task.discard(cx).await?;
+            let (account, container) = (task.to_account.as_str(), task.to_bucket.as_str());
             let view = RemovedVersionsView {
                 account,
                 container,
@@ -224,13 +229,6 @@ impl MaintenanceContext<'_> {
                 format!("discarded {}: {versions}", printable(view.container))
             })?);
         }
-        let task = SnapshotBucket {
-            account: self.account.clone(),
-            bucket: container,
-            to_account,
-            to_bucket: to_container,
-            lease: args.lease.map(|lease| lease.0),
-        };
         let view = match task.run(cx).await {
             Ok(view) => view,
             Err(error) => return Err(self.name_missing_container(error, &args.container).await),
