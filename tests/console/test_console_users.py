@@ -217,7 +217,6 @@ def test_a_purge_asks_first_and_a_snapshot_keeps_the_versions(store, main, bucke
     for body in b"1", b"2", b"3":
         main.s3.put_object(Bucket=bucket, Key="k", Body=body)
     assert f"{bucket}-copy</bdi></a> is complete" in result({"do": "snapshot", "to": f"{bucket}-copy"})
-    assert browser.get(f"{page}&done=snapshot&to=never-made").status_code == 404
     assert "interrupted snapshot is called" in browser.post(page, {"do": "discard", "to": f"{bucket}-copy"}).text
 
     question = browser.post(page, {"do": "purge", "keep": "1"})
@@ -229,6 +228,19 @@ def test_a_purge_asks_first_and_a_snapshot_keeps_the_versions(store, main, bucke
     before = store.json("bucket", "show", "-a", "main", bucket)["modified"]
     assert "marked as modified" in result({"do": "touch"})
     assert store.json("bucket", "show", "-a", "main", bucket)["modified"] > before
+
+
+def test_only_the_console_reports_a_result(store, browser, main, bucket):
+    own, page = log_in(store, main.name, main.password), f"maintenance?account=main&container={bucket}"
+    link = own.post(page, {"do": "refresh"}).headers["location"]
+    assert "counted again" in own.get(link).text
+
+    main.s3.create_bucket(Bucket=f"{bucket}-other")
+    damaged = link.replace("notice=", "notice=AAAA")
+    for reader, url in [(own, link.replace(bucket, f"{bucket}-other")), (own, damaged), (browser, link),
+                        (own, f"{page}&done=refresh"), (own, "access?changed=password")]:
+        answer = reader.get(url)
+        assert answer.status_code == 200 and '<p role="status">' not in answer.text, url
 
 
 def test_a_property_of_a_bucket_is_set_and_removed(store, browser, bucket):

@@ -8,6 +8,7 @@
 //! - `pages`: each page is a Rust file that queries the cluster, and a template of the same name.
 //! - `transfer`: uploads, downloads and tar. `search`, `selection`: the names that a user asks for or has selected.
 //! - `forms`: shows the error of any refused form on its page, and keeps the input.
+//! - `notice`: shows the result of a form on the next page. `seal`: protects the state that the browser carries.
 //! - `reply`, `failure`: responses. `assets`: the style sheet, the script and the icon.
 //! - `view`: renders what the tasks of `operate` show.
 //! - `markup`, `format`, `links`, `navigation`, `sign`, `topology`: pure functions.
@@ -26,10 +27,12 @@ mod links;
 mod markup;
 mod memory;
 mod navigation;
+mod notice;
 mod pages;
 mod reply;
 mod request;
 mod route;
+mod seal;
 mod search;
 mod selection;
 mod serve;

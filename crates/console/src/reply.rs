@@ -51,6 +51,8 @@ pub struct PageContent {
     pub status: StatusCode,
     /// Why the request's form was refused.
     pub refusal: Option<ConsoleError>,
+    /// The result of the form that has led to this page.
+    pub notice: Option<Markup>,
     pub content: Markup,
     title: String,
 }
@@ -62,6 +64,7 @@ impl PageContent {
             section,
             status: StatusCode::OK,
             refusal: None,
+            notice: None,
             title: markup::plain_name(title),
             content: Markup::of(template),
         }

@@ -9,6 +9,7 @@ use crate::{
     links::{AFTER_LOGIN, FROM_PAGE, link, split_link},
     memory,
     navigation::Section,
+    notice,
     pages::error,
     reply::{self, HandlerResult, PageContent, Reply},
     request::{ConsoleRequest, ConsoleState, UserRequest},
@@ -115,7 +116,11 @@ async fn apply_form_rule(
     let (mut page, link) = match outcome {
         // The page of a POST, such as a question, has no URL. Its forms continue the form that led to it.
         Ok(Reply::Page(page)) if method == Method::POST => (page, from_page),
-        Ok(Reply::Page(page)) => (page, own_link(uri)),
+        Ok(Reply::Page(mut page)) => {
+            let link = own_link(uri);
+            page.notice = notice::find(request, &link);
+            (page, link)
+        }
         Ok(other) => return Ok(other),
         Err(error) if wants_json(request) || error == ConsoleError::outage() => return Err(error),
         Err(error) => {

@@ -41,7 +41,6 @@ struct AccessPage {
     keys: Option<Markup>,
     links: Markup,
     has_password: bool,
-    has_new_password: bool,
     has_iam: bool,
     /// All users; `None` unless the viewer is an operator.
     users: Option<Vec<UserRow>>,
@@ -144,7 +143,6 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         keys,
         links: share::links::render(request, &request.user.name).await?,
         has_password: password::is_offered(request),
-        has_new_password: request.text("changed") == "password",
         has_iam: request.may(Right::Cluster) || request.user.caller.has_policies(),
         users: None,
         next: None,

@@ -1,15 +1,15 @@
 //! Work on a whole bucket: a snapshot, a purge of old versions, and a recount.
 //!
-//! Each runs within its request, and can be repeated after an interruption. The result travels in the URL of a
-//! redirect, so a reload repeats nothing.
+//! Each runs within its request, and can be repeated after an interruption.
 
 use crate::{
     bucket::{Scope, UserBucket},
     failure::{AtField, ConsoleError, Result},
     format::sentence,
     links::Folder,
-    markup::{Markup, name},
+    markup::{Markup, name, prose},
     navigation::Section,
+    notice,
     pages::{components::crumbs, confirm, settings::parse_days},
     reply::{self, HandlerResult},
     request::UserRequest,
@@ -19,7 +19,7 @@ use client::{AccountName, ContainerName};
 use model::{Action, Right};
 use operate::tasks::{
     TaskContext,
-    maintenance::{PurgeBucket, SnapshotBucket, discard_snapshot, manifests_warning, removed_text},
+    maintenance::{PurgeBucket, SnapshotBucket, manifests_warning, removed_text},
 };
 use std::time::Duration;
 
@@ -31,44 +31,36 @@ struct MaintenancePage {
     crumbs: Markup,
     title: Markup,
     action: String,
-    /// The result of the last form.
-    status: Option<String>,
-    /// The name and the URL of a new snapshot.
-    snapshot: Option<(Markup, String)>,
     reaches_other_accounts: bool,
+}
+
+#[derive(Template)]
+#[template(
+    ext = "html",
+    source = r#"The snapshot <a href="{{ link }}">{{ name }}</a> is complete. {{ warning }}"#
+)]
+struct SnapshotNotice {
+    name: Markup,
+    link: String,
+    warning: String,
 }
 
 /// Renders the page.
 pub async fn show(request: &UserRequest) -> HandlerResult {
     let folder = request.folder()?.with_prefix("");
     UserBucket::open(request, &folder).await?.require(Action::GetBucketLocation, Scope::Bucket)?;
-    let mut snapshot = None;
-    if request.text("done") == "snapshot" {
-        let target = target(request, &folder)?;
-        UserBucket::open(request, &target).await?;
-        snapshot = Some((name(target.container.as_str()), target.link("folder", &[])));
-    }
     let page = MaintenancePage {
         crumbs: crumbs(folder.breadcrumbs()),
         title: name(folder.container.as_str()),
         action: folder.link(PAGE, &[]),
-        status: status(request)?.as_deref().map(sentence),
-        snapshot,
         reaches_other_accounts: request.may(Right::Accounts),
     };
     reply::page(Section::Files, "Maintenance", &page)
 }
 
-fn status(request: &UserRequest) -> Result<Option<String>> {
-    let count = |field| request.optional::<u64>(field).map(Option::unwrap_or_default);
-    Ok(match request.text("done") {
-        "purge" => Some(format!("removed {}", removed_text(count("versions")?, count("markers")?))),
-        "snapshot" => manifests_warning(count("manifests")?),
-        "discard" => Some("the interrupted snapshot is deleted".to_owned()),
-        "refresh" => Some("the objects were counted again".to_owned()),
-        "touch" => Some("the bucket is marked as modified".to_owned()),
-        _ => None,
-    })
+/// Returns to the page, which shows the result.
+fn report(request: &UserRequest, folder: &Folder, result: &Markup) -> HandlerResult {
+    reply::redirect(&notice::add(request, &folder.link(PAGE, &[]), result))
 }
 
 /// The bucket of a snapshot.
@@ -87,24 +79,28 @@ pub async fn run(request: &UserRequest) -> HandlerResult {
     let Folder { account, container, .. } = &folder;
     UserBucket::open(request, &folder).await?;
     request.wait_for_rate_limit(account, Some(container)).await?;
-    let action = request.text("do");
-    match action {
+    let result = match request.text("do") {
         "purge" => return Box::pin(purge(request, &folder)).await,
         "snapshot" => return Box::pin(snapshot(request, &folder)).await,
         "discard" => {
-            let target = target(request, &folder)?;
-            discard_snapshot(&request.task_context(), &target.account, &target.container)
+            snapshot_task(&folder, &target(request, &folder)?)
+                .discard(&request.task_context())
                 .await
                 .at("to")?;
+            "The interrupted snapshot is deleted."
         }
         "refresh" => {
             request.client().refresh_container(account, container).await?;
+            "The objects were counted again."
         }
-        "touch" => request.client().touch_container(account, container).await?,
+        "touch" => {
+            request.client().touch_container(account, container).await?;
+            "The bucket is marked as modified."
+        }
         _ => return Err(ConsoleError::invalid("the form has no valid action")),
-    }
+    };
     request.gateway.invalidate_container(account, container);
-    reply::redirect(&folder.link(PAGE, &[("done", action)]))
+    report(request, &folder, &prose(result))
 }
 
 async fn purge(request: &UserRequest, folder: &Folder) -> HandlerResult {
@@ -121,14 +117,18 @@ async fn purge(request: &UserRequest, folder: &Folder) -> HandlerResult {
     let removed = task.run(&request.task_context()).await;
     request.gateway.invalidate_container(&folder.account, &folder.container);
     let removed = removed?;
-    reply::redirect(&folder.link(
-        PAGE,
-        &[
-            ("done", "purge"),
-            ("versions", &removed.versions.to_string()),
-            ("markers", &removed.markers.to_string()),
-        ],
-    ))
+    let result = format!("Removed {}.", removed_text(removed.versions, removed.markers));
+    report(request, folder, &prose(&result))
+}
+
+fn snapshot_task(source: &Folder, target: &Folder) -> SnapshotBucket {
+    SnapshotBucket {
+        account: source.account.clone(),
+        bucket: source.container.clone(),
+        to_account: target.account.clone(),
+        to_bucket: target.container.clone(),
+        lease: None,
+    }
 }
 
 async fn snapshot(request: &UserRequest, folder: &Folder) -> HandlerResult {
@@ -138,23 +138,15 @@ async fn snapshot(request: &UserRequest, folder: &Folder) -> HandlerResult {
         let at_field = |error: ConsoleError| ConsoleError { field: None, ..error }.at("to_account");
         request.require_account(&target.account).await.map_err(at_field)?;
     }
-    let task = SnapshotBucket {
-        account: folder.account.clone(),
-        bucket: folder.container.clone(),
-        to_account: target.account.clone(),
-        to_bucket: target.container.clone(),
-        lease: None,
-    };
+    let task = snapshot_task(folder, &target);
     let client = request.client().with_unique_bucket_names();
     let taken = task.run(&TaskContext { client, ..request.task_context() }).await.at("to")?;
     request.gateway.invalidate_container(&target.account, &target.container);
-    reply::redirect(&folder.link(
-        PAGE,
-        &[
-            ("done", "snapshot"),
-            ("to_account", target.account.as_str()),
-            ("to", target.container.as_str()),
-            ("manifests", &taken.manifests.unwrap_or_default().to_string()),
-        ],
-    ))
+    let warning = manifests_warning(taken.manifests.unwrap_or_default());
+    let result = SnapshotNotice {
+        name: name(target.container.as_str()),
+        link: target.link("folder", &[]),
+        warning: warning.as_deref().map(sentence).unwrap_or_default(),
+    };
+    report(request, folder, &Markup::of(&result))
 }

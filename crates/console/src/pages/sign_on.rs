@@ -9,6 +9,7 @@ use crate::{
     pages::login,
     reply::{self, HandlerResult, Reply},
     request::ConsoleRequest,
+    seal::{open, seal},
     session,
 };
 use askama::Template;
@@ -17,12 +18,12 @@ use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD as BASE64};
 use client::ErrorKind;
 use gateway::{SingleSignOnConfig, objects::shared::oidc::OidcProvider};
 use iam::sts::assume::{MAX_NAME_BYTES, SessionRequest, is_name_character};
-use model::{Action, Sealed, Session};
+use model::{Action, Session};
 use s3::{
     Code,
     sts::{VerifiedToken, WebToken},
 };
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 /// The cookie's name, and the context of its seal.
@@ -261,16 +262,4 @@ fn pending_login(request: &ConsoleRequest) -> Result<PendingLogin> {
     logins.find(|login| login.state == request.text("state") && now < login.expires).ok_or_else(|| {
         denied("the login has expired, or began in another browser or at another address: try again")
     })
-}
-
-fn seal(request: &ConsoleRequest, context: &str, value: &impl Serialize) -> String {
-    let (key, nonce) =
-        (request.settings.keys.console.sealing_key(), request.gateway.env.random_bytes());
-    let json = serde_json::to_vec(value).unwrap_or_default();
-    BASE64.encode(key.seal(nonce, context.as_bytes(), &json).0)
-}
-
-fn open<T: DeserializeOwned>(request: &ConsoleRequest, context: &str, text: &str) -> Option<T> {
-    let (key, sealed) = (request.settings.keys.console.sealing_key(), BASE64.decode(text).ok()?);
-    serde_json::from_slice(&key.open(context.as_bytes(), &Sealed(sealed))?).ok()
 }

@@ -2,6 +2,8 @@
 
 use crate::{
     failure::{AtField, ConsoleError, Result},
+    markup::prose,
+    notice,
     reply::HandlerResult,
     request::UserRequest,
     session,
@@ -46,7 +48,8 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
     result.at("password")?;
 
     let user = Box::pin(request.gateway.authenticate(name, &password.parse()?)).await?;
-    session::begin(request, user, "access?changed=password").await
+    let next = notice::add(request, "access", &prose("Your password was changed."));
+    session::begin(request, user, &next).await
 }
 
 async fn authorize(request: &UserRequest) -> Result<()> {
