@@ -9,7 +9,7 @@ use std::{
 };
 
 /// The time for a version without its data, as that of so many bytes.
-const VERSION_BYTES: u64 = 64 << 10;
+const VERSION_BYTES: u64 = 192 << 10;
 
 /// The rate of a modest server, until the import has one of its own.
 const GUESSED_BYTES_PER_SECOND: u64 = 80 << 20;
