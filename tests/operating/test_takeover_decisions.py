@@ -1,16 +1,19 @@
 """The operator's part in a takeover: differences, the way back to MinIO, and the removal of its files."""
 
+import os
 import re
 import shlex
 import shutil
 import subprocess
+import time
 
 import pytest
 from minio_stores import Cairn, Drives, ask, differences, fill_few, flip, noise, observe_data, real_minio
 
 from support import as_minio
-from support.advice import follow, printed_steps
+from support.advice import follow, printed_steps, run
 from support.daemon import ANY_PORT
+from support.waiting import TIMEOUT_SECONDS, eventually, wait_until
 
 pytestmark = pytest.mark.needs("minio", "mc")
 
@@ -133,6 +136,56 @@ def test_after_a_write_in_minio_the_operator_chooses(drives, kept):
     move_out(drives, re.search(f"For {kept}'s, move (.+?) out of each directory", refusal)[1].split(" and "))
     with Cairn(drives) as cairn:
         assert differences(seen[kept], observe_data(cairn.finished().s3)) == []
+
+
+def test_a_write_to_a_minio_that_still_runs_is_reported(drives):
+    with Cairn(drives) as cairn:
+        cairn.finished()
+        [step] = printed_steps(cairn, ["minio_files"])
+        script = shlex.split(re.search("`(sh .+)`", step["step"])[1])
+        with real_minio(drives) as old:
+            old.put("photos", "from-minio")
+            old.s3.create_bucket(Bucket="late")
+            refusal = subprocess.run([*script, "--force"], capture_output=True, text=True)
+            assert refusal.returncode == 1 and "MinIO has run since" in refusal.stderr
+        wait_until("the report",
+                   lambda: "the bucket late, the bucket photos" in " ".join(run(cairn, "status").stdout.split()))
+        assert (drives.paths[0] / "photos/from-minio").exists()
+
+        def keep_cairns_data():
+            move_out(drives, [".minio.sys"])
+            remove_minios_files(cairn)
+
+        follow(cairn, "minio_changed", by_hand=keep_cairns_data, says="stop MinIO", choose=None)
+
+
+def test_the_removal_waits_until_minio_has_stopped_for_good(drives):
+    with Cairn(drives) as cairn:
+        cairn.finished()
+        with real_minio(drives):
+            wait_until("a comparison", lambda: "comparing its files" in cairn.messages())
+            assert "wait five minutes" in remove_minios_files(cairn, code=1)
+        for drive in drives.paths:
+            for name in "tmp", "tmp/.trash":
+                os.utime(drive / ".minio.sys" / name, (time.time() - 360,) * 2)
+        eventually(lambda: remove_minios_files(cairn), TIMEOUT_SECONDS)
+        assert drives.files() == {}
+
+
+def test_a_deletion_in_a_minio_that_still_runs_is_noticed(drives):
+    with real_minio(drives) as old, Cairn(drives) as cairn:
+        cairn.finished()
+        old.s3.delete_object(Bucket="photos", Key="small")
+        wait_until("the report", lambda: "the bucket photos has changed" in cairn.messages())
+
+
+def test_a_minio_that_starts_after_the_removal_does_not_stop_cairn(drives):
+    with Cairn(drives) as cairn:
+        remove_minios_files(cairn.finished())
+    with real_minio(drives) as new:
+        new.s3.create_bucket(Bucket="photos")
+    with Cairn(drives) as cairn:
+        assert differences(drives.seen, observe_data(cairn.finished().s3)) == []
 
 
 def test_a_key_that_minio_got_later_is_not_lost_silently(drives):

@@ -70,7 +70,7 @@ pub fn open_store(
     }
     let data = DataDir::open(&config.data)?;
     // Before the store exists, so that no start can take a partial copy for the whole.
-    if let Some(Takeover { records, source: Some(_) }) = takeover {
+    if let Some(Takeover { records, source: Some(_), .. }) = takeover {
         records.write(&Record::Unfinished { gateway: None, root: None })?;
         config.gateway.end_of_takeover = Some(CancellationToken::new());
     }

@@ -1,8 +1,10 @@
 //! Decides whether a start must take over MinIO's drives, and whether a finished takeover is still current.
 
+mod changes;
 mod record;
 mod removal;
 
+pub use changes::ChangeFinder;
 pub use record::{Record, Records};
 
 use super::variables::MinioVariables;
@@ -11,10 +13,10 @@ use ::minio::{Drives, MasterKey, has_data};
 use anyhow::Result;
 use model::text::shell_word;
 use provider::ProviderKey;
-use record::Finished;
 use std::{
+    io,
     path::{Path, PathBuf},
-    sync::{Arc, atomic::AtomicU64},
+    sync::Arc,
 };
 
 /// A store beside MinIO's drives, or one that has been.
@@ -22,6 +24,7 @@ pub struct Takeover {
     pub records: Records,
     /// Present while the takeover is unfinished.
     pub source: Option<MinioSource>,
+    pub changes: ChangeFinder,
 }
 
 /// What the import reads.
@@ -32,9 +35,19 @@ pub struct MinioSource {
 
 /// Opens MinIO's drives with the keys in its variables.
 pub fn open_drives(directories: &[PathBuf], variables: &mut MinioVariables) -> Result<Arc<Drives>> {
-    let unusable = |error| usage!("MinIO's data cannot be read, and was not changed: {error}");
-    let master_key = variables.master_key()?.as_deref().map(MasterKey::parse).transpose();
-    Ok(Arc::new(Drives::open(directories, master_key.map_err(unusable)?).map_err(unusable)?))
+    open_with_key(directories, master_key(variables)?)
+}
+
+fn master_key(variables: &mut MinioVariables) -> Result<Option<MasterKey>> {
+    variables.master_key()?.as_deref().map(MasterKey::parse).transpose().map_err(unusable)
+}
+
+fn open_with_key(directories: &[PathBuf], master_key: Option<MasterKey>) -> Result<Arc<Drives>> {
+    Ok(Arc::new(Drives::open(directories, master_key).map_err(unusable)?))
+}
+
+fn unusable(error: io::Error) -> anyhow::Error {
+    usage!("MinIO's data cannot be read, and was not changed: {error}")
 }
 
 /// The directories as the words of a command.
@@ -56,13 +69,12 @@ impl Takeover {
             _ if is_new_store && !has_drives => return Ok(None),
             _ if is_new_store => {}
             None => return Ok(None),
-            Some(Record::Finished(finished)) => {
-                if has_drives {
-                    // The key is in use for as long as MinIO may return.
-                    variables.master_key()?;
-                }
-                check_unchanged(&records, finished, variables)?;
-                return Ok(Some(Self { records, source: None }));
+            Some(Record::Finished(_)) => {
+                // The key is in use for as long as MinIO may return.
+                let master_key = if has_drives { master_key(variables)? } else { None };
+                let mut changes = ChangeFinder::new(records.clone(), master_key);
+                reject_changes(&mut changes)?;
+                return Ok(Some(Self { records, source: None, changes }));
             }
             Some(Record::Unfinished { .. }) if !has_drives => {
                 return Err(usage!(
@@ -73,10 +85,12 @@ impl Takeover {
             }
             Some(Record::Unfinished { .. }) => {}
         }
-        let drives = open_drives(&records.directories, variables)?;
+        let master_key = master_key(variables)?;
+        let drives = open_with_key(&records.directories, master_key.clone())?;
         variables.reject_stored(drives.server_settings()?)?;
         let source = MinioSource { drives, root: variables.root_key()? };
-        Ok(Some(Self { records, source: Some(source) }))
+        let changes = ChangeFinder::new(records.clone(), master_key);
+        Ok(Some(Self { records, source: Some(source), changes }))
     }
 }
 
@@ -92,51 +106,14 @@ pub fn reject_unfinished(store: &Path) -> Result<()> {
 }
 
 /// Refuses to serve the copy if MinIO has run again and has taken changes, which clients would silently lose.
-fn check_unchanged(
-    records: &Records,
-    finished: Finished,
-    variables: &mut MinioVariables,
-) -> Result<()> {
-    let starts = records.starts_of_minio();
-    if starts.is_subset(&finished.starts) {
-        return Ok(());
-    }
-    tracing::warn!("MinIO may have run since the takeover: comparing its files with those of then");
-    let change = match find_change(records, &finished, variables) {
-        Ok(None) => return records.write(&Record::Finished(Finished { starts, ..finished })),
-        Ok(Some(change)) => format!("{change} has changed"),
-        Err(error) => format!("its files cannot be compared ({error:#})"),
-    };
+fn reject_changes(changes: &mut ChangeFinder) -> Result<()> {
+    let Some(change) = changes.find()? else { return Ok(()) };
     Err(usage!(
         "MinIO has run since Cairn took over its data, and {change}. Choose which data to keep. For \
-         MinIO's, move {} and {} out of each directory: the next start then takes over again. For \
-         Cairn's, move {} out of each directory",
+         Cairn's, move {} out of each directory. For MinIO's, move {} and {} out of each directory: \
+         the next start then takes over again. Delete nothing until you have checked the result",
+        ::minio::SYSTEM_BUCKET,
         client::Credentials::MINIO_DATA,
         chunk::DISK_VOLUME,
-        ::minio::SYSTEM_BUCKET,
     ))
-}
-
-/// A bucket that has only lost its directory is no change, because the operator may remove MinIO's files in any order.
-fn find_change(
-    records: &Records,
-    finished: &Finished,
-    variables: &mut MinioVariables,
-) -> Result<Option<String>> {
-    let drives = open_drives(&records.directories, variables)?;
-    if drives.users_digest().to_string() != finished.users {
-        return Ok(Some("a user or a policy".to_owned()));
-    }
-    let has_changed = |bucket: &String| {
-        let digest = || drives.survey(bucket, &AtomicU64::new(0)).digest.to_string();
-        finished.buckets.get(bucket).is_none_or(|then| then.digest != digest())
-    };
-    let (present, undeleted) = (drives.buckets()?, drives.undeleted_buckets());
-    let is_deleted = |bucket: &&String| !present.contains(bucket) && !undeleted.contains(*bucket);
-    let changed = finished
-        .buckets
-        .keys()
-        .find(is_deleted)
-        .or_else(|| present.iter().find(|it| has_changed(it)));
-    Ok(changed.map(|bucket| format!("the bucket {}", printable(bucket))))
 }

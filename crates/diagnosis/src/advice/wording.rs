@@ -345,6 +345,12 @@ impl Finding {
                 Wording::new("minio", "clients get 503, because the takeover of MinIO's data is not finished")
                     .step("read the server's log: it has the progress, or says what the takeover waits for")
             }
+            Self::MinioChanged { change } => {
+                let step = "copy what you need from MinIO to Cairn, and stop MinIO. Then move .minio.sys out of each \
+                            of its directories, which gives up its changes. Until then, this server would refuse \
+                            to start again";
+                Wording::new("minio", format!("MinIO has run since the takeover of its data, and {change}")).step(step)
+            }
             Self::MinioFiles { bytes, script } => {
                 let text = format!(
                     "MinIO's files still take about {}, and keep its secrets and the objects that you delete",

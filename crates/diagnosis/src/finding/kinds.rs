@@ -146,6 +146,8 @@ findings! {
     }
     /// A server copies MinIO's data, or waits for an operator to finish that.
     TakeoverUnfinished = "takeover_unfinished", Problem, Warnings, Step {}
+    /// MinIO has taken a change after the takeover of its data.
+    MinioChanged = "minio_changed", Problem, Warnings, Step { change: String }
 
     /// The objects of a policy do not survive the loss of one of `hosts`, for lack of volumes elsewhere. They would with
     /// `add_disks` in existing hosts, and `add_hosts` new ones.

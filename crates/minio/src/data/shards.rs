@@ -105,7 +105,9 @@ impl Blocks {
             intact += usize::from(is_intact[position]);
         }
         if intact < data {
-            return Err(invalid(format!("{intact} of its shards are intact, but it needs {data}")));
+            return Err(invalid(format!(
+                "too few intact shards: it has {intact}, and needs {data}"
+            )));
         }
         if is_intact[..data].contains(&false) {
             self.rebuild(block.chunks_mut(shard_bytes), &parity, &is_intact)?;

@@ -6,25 +6,29 @@ use crate::{
     command::import::{Printer, drives_config},
     daemon::{declared::store_report, gateway_tasks::handlers},
     failure::chain,
-    minio::takeover::{MinioSource, Record, Records, Takeover, as_words},
+    minio::takeover::{ChangeFinder, MinioSource, Record, Records, Takeover, as_words},
 };
 use anyhow::Result;
 use client::Client;
 use diagnosis::{
     declarations::REPORT_LIFETIME,
-    takeover::{REPORT_KEY, files_lines, unfinished_lines},
+    takeover::{REPORT_KEY, changed_lines, files_lines, unfinished_lines},
 };
 use gateway::{Gateway, ListenerKind};
 use model::{DEFAULT_ACCOUNT, ErrorKind};
 use std::{cell::RefCell, net::Ipv4Addr, time::Duration};
 use tokio::{
     net::TcpListener,
+    task::spawn_blocking,
     time::{Instant, sleep},
 };
 use tokio_util::sync::CancellationToken;
 
 /// How often the record and MinIO's files are looked at.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The pause after a comparison of MinIO's files, as a multiple of its duration.
+const PAUSE_FACTOR: u32 = 10;
 
 /// With more differences than this, the advice accepts them all at once.
 const MAX_NAMED_IDS: usize = 20;
@@ -120,13 +124,50 @@ async fn copy(
     Ok(())
 }
 
-/// Keeps the report for `cairn status` current, until MinIO's files are gone. Never returns.
+/// Watches MinIO's files and reports on them, until they are gone. Never returns.
 pub async fn report(takeover: Option<&Takeover>, client: &Client) -> anyhow::Error {
+    if let Some(Takeover { records, changes, .. }) = takeover {
+        let change = RefCell::new(None);
+        tokio::select! {
+            () = watch(changes.clone(), &change) => {}
+            () = publish(records, &change, client) => {}
+        }
+    }
+    std::future::pending().await
+}
+
+/// Keeps in `change` what a MinIO that still runs has changed.
+async fn watch(mut finder: ChangeFinder, change: &RefCell<Option<String>>) {
+    loop {
+        let began = Instant::now();
+        let found;
+        (found, finder) = match spawn_blocking(move || (finder.find(), finder)).await {
+            Ok(outcome) => outcome,
+            Err(_) => return,
+        };
+        match found {
+            Ok(found) if found == *change.borrow() => {}
+            Ok(found) => {
+                if let Some(found) = &found {
+                    tracing::error!(
+                        "MinIO has run since the takeover, and {found}: stop MinIO, and see `cairn status`"
+                    );
+                }
+                change.replace(found);
+            }
+            Err(error) => tracing::debug!(error = chain(&error), "cannot watch MinIO's files"),
+        }
+        sleep(POLL_INTERVAL.max(began.elapsed() * PAUSE_FACTOR)).await;
+    }
+}
+
+/// Keeps the report for `cairn status` current, and returns when there is nothing more to report.
+async fn publish(records: &Records, change: &RefCell<Option<String>>, client: &Client) {
     let mut published: Option<(Vec<String>, Instant)> = None;
-    while let Some(Takeover { records, .. }) = takeover
-        && published.as_ref().is_none_or(|(lines, _)| !lines.is_empty())
-    {
+    while published.as_ref().is_none_or(|(lines, _)| !lines.is_empty()) {
+        let change = change.borrow().clone();
         let lines = match records.read() {
+            _ if let Some(change) = change => Some(changed_lines(&change)),
             Ok(Some(Record::Finished(finished))) => {
                 let files = records.remaining_files(&finished);
                 files.map(|(bytes, script)| files_lines(bytes, &script.to_string_lossy()))
@@ -148,5 +189,4 @@ pub async fn report(takeover: Option<&Takeover>, client: &Client) -> anyhow::Err
         }
         sleep(POLL_INTERVAL).await;
     }
-    std::future::pending().await
 }

@@ -11,13 +11,17 @@ use import::Estimate;
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs::DirBuilder,
+    fs::{DirBuilder, File},
     io::{self, ErrorKind},
     os::unix::fs::{DirBuilderExt, MetadataExt},
     path::{Path, PathBuf},
+    time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
 const FILE: &str = "takeover.json";
+
+/// The times, in seconds and nanoseconds, at which MinIO last changed the [`activity_paths`] of its drives.
+pub(super) type Starts = BTreeSet<(i64, i64)>;
 
 #[derive(Serialize, Deserialize)]
 #[serde(tag = "state", rename_all = "lowercase")]
@@ -34,7 +38,7 @@ pub enum Record {
 /// MinIO's files at the finish.
 #[derive(Serialize, Deserialize)]
 pub struct Finished {
-    pub(super) starts: BTreeSet<(i64, i64)>,
+    pub(super) starts: Starts,
     /// A digest.
     pub(super) users: String,
     pub(super) buckets: BTreeMap<String, FinishedBucket>,
@@ -63,14 +67,18 @@ impl Record {
 }
 
 /// The directories in MinIO's command.
+#[derive(Clone)]
 pub struct Records {
     pub directories: Vec<PathBuf>,
+    /// From before any walk over the drives, so that every later change by MinIO is noticed.
+    first_starts: Starts,
 }
 
 impl Records {
     pub fn new(directories: Vec<PathBuf>) -> Result<Self> {
         let absolute = directories.iter().map(std::path::absolute);
-        Ok(Self { directories: absolute.collect::<Result<_, _>>()? })
+        let directories = absolute.collect::<Result<Vec<_>, _>>()?;
+        Ok(Self { first_starts: starts_in(&directories), directories })
     }
 
     /// The path of the record within a directory.
@@ -104,7 +112,15 @@ impl Records {
     }
 
     pub fn write(&self, record: &Record) -> Result<()> {
-        self.write_file(FILE, &serde_json::to_string_pretty(record)?)
+        self.write_file(FILE, &serde_json::to_string_pretty(record)?)?;
+        let Record::Finished(Finished { starts, .. }) = record else { return Ok(()) };
+        // The removal script refuses if MinIO's activity is newer than the record.
+        let compared = last_activity(starts);
+        for store in self.stores() {
+            // A disk that has taken no record has none to date.
+            let _ = File::open(store.join(FILE)).and_then(|file| file.set_modified(compared));
+        }
+        Ok(())
     }
 
     /// Fails only if no disk takes the file. An empty mount point gets none.
@@ -129,10 +145,8 @@ impl Records {
         Ok(())
     }
 
-    /// Each start of MinIO creates the directory `tmp` anew. These are its times on all drives.
-    pub(super) fn starts_of_minio(&self) -> BTreeSet<(i64, i64)> {
-        let tmp = |directory: &PathBuf| directory.join(SYSTEM_BUCKET).join("tmp").metadata().ok();
-        self.directories.iter().filter_map(tmp).map(|it| (it.mtime(), it.mtime_nsec())).collect()
+    pub(super) fn starts_of_minio(&self) -> Starts {
+        starts_in(&self.directories)
     }
 
     /// Ends the takeover, after an import of all buckets and users. The server then opens its ports.
@@ -144,7 +158,7 @@ impl Records {
             (bucket.name.clone(), FinishedBucket { digest, disk_bytes })
         });
         let finished = Finished {
-            starts: self.starts_of_minio(),
+            starts: self.first_starts.clone(),
             users: estimate.users_digest.unwrap_or_default().to_string(),
             buckets: buckets.collect(),
         };
@@ -161,10 +175,12 @@ impl Records {
         let buckets = finished.buckets.iter().filter(|(name, _)| exists(name));
         let bytes = buckets.map(|(_, bucket)| bucket.disk_bytes).reduce(u64::saturating_add);
         let bytes = bytes.or(exists(SYSTEM_BUCKET).then_some(0))?;
-        Some((
-            bytes,
-            self.stores().map(|store| store.join(removal::SCRIPT)).find(|it| it.exists())?,
-        ))
+        Some((bytes, self.removal_script()?))
+    }
+
+    /// The script that removes MinIO's files, and then itself.
+    pub(super) fn removal_script(&self) -> Option<PathBuf> {
+        self.stores().map(|store| store.join(removal::SCRIPT)).find(|script| script.exists())
     }
 
     /// The names of the buckets that were taken over.
@@ -174,4 +190,21 @@ impl Records {
             _ => BTreeSet::new(),
         }
     }
+}
+
+fn starts_in(directories: &[PathBuf]) -> Starts {
+    let paths = directories.iter().flat_map(|directory| activity_paths(directory));
+    let found = paths.filter_map(|path| path.metadata().ok());
+    found.map(|it| (it.mtime(), it.mtime_nsec())).collect()
+}
+
+/// The directories of a drive that show MinIO's activity. Each start creates them again. Uploads pass through the first,
+/// and deletions through the second.
+pub(super) fn activity_paths(drive: &Path) -> [PathBuf; 2] {
+    ["tmp", "tmp/.trash"].map(|name| drive.join(SYSTEM_BUCKET).join(name))
+}
+
+pub(super) fn last_activity(starts: &Starts) -> SystemTime {
+    let &(seconds, nanos) = starts.last().unwrap_or(&(0, 0));
+    UNIX_EPOCH + Duration::new(seconds.try_into().unwrap_or(0), nanos.try_into().unwrap_or(0))
 }

@@ -1,15 +1,27 @@
 //! The script with which an operator removes MinIO's files after a takeover.
 
+use super::{Records, record::activity_paths};
 use ::minio::SYSTEM_BUCKET;
 use client::Credentials;
 use model::text::shell_word;
-use std::{collections::BTreeSet, path::PathBuf};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 
 pub const SCRIPT: &str = "remove-minio-files.sh";
 
 /// Only files that have the names of MinIO's go, because an operator may keep others on the drives.
 const START: &str = r#"# Removes MinIO's files. After that, MinIO cannot return.
 set -e
+
+# The record has the time of the last of MinIO's writes that Cairn has compared.
+check_idle() {
+    [ -e "$2" ] && [ "$1" -nt "$2" ] || return 0
+    echo "Nothing was removed, because MinIO has run since the takeover. Stop MinIO, and wait five minutes." >&2
+    echo "Then follow the advice of cairn status." >&2
+    exit 1
+}
 
 remove_bucket() {
     for bucket in "$@"; do
@@ -33,6 +45,13 @@ pub fn script<'a>(
         Vec::from_iter(words).join(" ")
     };
     let mut script = START.to_owned();
+    let word = |path: &Path| shell_word(&path.to_string_lossy());
+    for directory in directories {
+        let record = word(&directory.join(Records::name()));
+        for path in activity_paths(directory) {
+            script += &format!("check_idle {} {record}\n", word(&path));
+        }
+    }
     if !incomplete.is_empty() {
         let names = Vec::from_iter(incomplete.iter().map(|name| name.as_str())).join(", ");
         let refusal = shell_word(&format!(
