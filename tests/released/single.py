@@ -139,5 +139,7 @@ def go_back(server: Daemon, old: str, data: str) -> None:
     with start_server(old, data) as daemon:
         ready = daemon.ready()
         store = Store(old, ready["credentials"], Http(ready["swift"]))
-        if advice := re.search(rb"`cairn (garbage allow[ \d]+)`", store.run("cluster", "status").stdout):
-            store.cli(*advice[1].decode().split())
+        # The old release notices the rollback as each volume registers.
+        advice = ["garbage", "allow", *sorted(path.name for path in Path(data, "volumes").iterdir())]
+        wait_until(f"the advice {advice}", lambda: " ".join(advice).encode() in store.run("cluster", "status").stdout)
+        store.cli(*advice)
