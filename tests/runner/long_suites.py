@@ -120,7 +120,7 @@ IMAGE_TOOLS = "podman binutils dpkg"
 
 
 def full_size(files: str) -> list[Step]:
-    return [pytest(files, "-s", variables=FULL_SIZE, in_memory=True)]
+    return [pytest(files, "-s --timeout=1800", variables=FULL_SIZE, in_memory=True)]
 
 
 def kubernetes(version: str) -> Step:
