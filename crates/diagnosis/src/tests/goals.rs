@@ -131,7 +131,10 @@ fn trial_volumes_get_no_advice_while_the_listed_disks_register() {
     let trial = &mut map_of(&mut survey).volumes[0];
     trial.location = model::trial::location("host1", 1).unwrap();
     trial.standing.drive = Some(Drive { path: "/data/volumes/1".into(), ..Drive::default() });
-    let step = |survey: &Survey| survey.trial_warning().unwrap().note().text;
+    let step = |survey: &Survey| match survey.trial_warning() {
+        Some(Finding::TrialVolumes { remedy, .. }) => remedy.to_string(),
+        other => panic!("{other:?}"),
+    };
     for reported in 0..4 {
         assert!(step(&survey).contains("wait until all listed disks"), "{}", step(&survey));
         map_of(&mut survey).volumes[reported].vitals.scrub = Some(Default::default());
