@@ -5,6 +5,7 @@ use super::harness::{
     leader, pinned_leader, read_view, wait_for, within,
 };
 use crate::{Services, consensus::partition::RequestError};
+use futures::StreamExt;
 use model::Properties;
 use state::{Command, LogTime, read};
 use std::sync::atomic::Ordering;
@@ -172,7 +173,8 @@ async fn a_retried_multi_step_deletion_keeps_a_recreated_container() {
             .await;
         }
     });
-    futures::future::join_all(marker_writes).await;
+    // All at once would overload a busy machine.
+    futures::stream::iter(marker_writes).for_each_concurrent(64, |write| write).await;
 
     let delete = || proto::v1::DeleteContainerRequest {
         account: account.clone(),
