@@ -41,6 +41,8 @@ struct AccessPage {
     keys: Option<Markup>,
     links: Markup,
     has_password: bool,
+    /// For password managers.
+    own_name: String,
     has_iam: bool,
     /// All users; `None` unless the viewer is an operator.
     users: Option<Vec<UserRow>>,
@@ -143,6 +145,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         keys,
         links: share::links::render(request, &request.user.name).await?,
         has_password: password::is_offered(request),
+        own_name: request.user.name.to_string(),
         has_iam: request.may(Right::Cluster) || request.user.caller.has_policies(),
         users: None,
         next: None,

@@ -23,6 +23,8 @@ use operate::tasks::users::{ChangedUser, CreateUser, DeleteUser, UpdateUser, Use
 #[template(path = "user.html")]
 struct UserPage {
     name: Markup,
+    /// A password manager would otherwise save a new password under the operator's name.
+    login_name: String,
     action: String,
     role: Role,
     roles: Vec<(Role, &'static str)>,
@@ -48,6 +50,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     let user = Box::pin(request.client().users().show(&request.required("user")?)).await?;
     let page = UserPage {
         name: name(&user.name.to_string()),
+        login_name: user.name.to_string(),
         action: user_link(&user.name),
         role: user.role,
         roles: roles()
