@@ -277,7 +277,7 @@ def test_settings_are_obeyed_or_refused(server, tab):
     assert urllib.request.urlopen(f"{server.daemon.ready()['s3']}/{container}/o").read() == b"for all"
     tab.page.get_by_role("textbox", name="Bucket policy").fill('{"Statement": 1}')
     tab.press("Save")
-    tab.says("The policy is not valid")
+    tab.says("a statement must be a JSON object")
     tab.forgive("400")
 
 

@@ -96,7 +96,7 @@ def test_an_error_has_the_focus_and_the_corrected_form_succeeds(server, new_tab,
     parity.fill("300")
     tab.press("Add the policy")
     expect(parity).to_be_focused()
-    expect(parity).to_have_accessible_description("The value is invalid: number too large to fit in target type.")
+    expect(parity).to_have_accessible_description("The number is too large.")
     tab.forgive("400")
     if scripted:
         # A reload then asks for the page, and does not send the form again.

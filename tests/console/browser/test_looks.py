@@ -122,10 +122,11 @@ def test_space_says_when_other_files_fill_the_disks(new_tab, server_with_disks, 
 
     def shows_the_files():
         tab.page.reload()
-        return "(25 %)" in tab.page.inner_text("#fill .figure")
+        # The copies of the metadata take about 1 %.
+        return any(f"({percent} %)" in tab.page.inner_text("#fill .figure") for percent in (25, 26, 27))
 
     wait_until("the volumes report their space", shows_the_files, pause=0.5)
     tab.says("Most of the used space is not taken by objects")
     widths = {part: int(tab.page.locator(f".fill .{part}").get_attribute("width")) for part in ("objects", "other")}
-    assert widths["objects"] < 10 and 245 < widths["other"] < 260
+    assert widths["objects"] < 10 and 245 < widths["other"] < 275
     tab.check("space-other-files")
