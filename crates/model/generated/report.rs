@@ -823,7 +823,7 @@ pub struct ReplicationStatus {
     pub mode: Option<ReplicationMode>,
     /// The target's identity, once a gateway has reached it.
     pub peer: Option<Peer>,
-    /// When a gateway last connected to the target. This is the last [checkpoint](Checkpoints). `None`
+    /// When a gateway last connected to the target. This is the last checkpoint. `None`
     /// while a changed rule or setting awaits a new connection.
     pub connected: Option<u64>,
     /// Why the last turn of the job failed.

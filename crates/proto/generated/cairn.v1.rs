@@ -12883,7 +12883,7 @@ pub struct ReplicationStatus {
     /// The target's identity, once a gateway has reached it.
     #[prost(message, optional, tag = "12")]
     pub peer: ::core::option::Option<ReplicationPeer>,
-    /// When a gateway last connected to the target. This is the last [checkpoint](Checkpoints). `None`
+    /// When a gateway last connected to the target. This is the last checkpoint. `None`
     /// while a changed rule or setting awaits a new connection.
     #[prost(uint64, optional, tag = "13")]
     pub connected: ::core::option::Option<u64>,

@@ -5,7 +5,7 @@ use model::{ErrorKind, Subject};
 use std::io;
 use transport::SecretError;
 
-/// Keeps the error inside, where [`io::Error::downcast`] and [`io::Error::get_ref`] find it.
+/// Keeps the error inside, where `io::Error::downcast` and `io::Error::get_ref` find it.
 ///
 /// | Error | [`io::ErrorKind`] |
 /// |---|---|

@@ -1,7 +1,7 @@
 //! Requests to servers: connections, authentication, routing and retries.
 //!
-//! [`metadata`] calls the metadata nodes over gRPC, and [`chunk_servers`] sends HTTP requests for single chunks.
-//! [`context`] holds both, with the other state that the clones of a client share.
+//! [`metadata`] calls the metadata nodes over gRPC, and `chunk_servers` sends HTTP requests for single chunks.
+//! `context` holds both, with the other state that the clones of a client share.
 
 pub(crate) mod body_queue;
 pub(crate) mod capabilities;

@@ -64,7 +64,7 @@ impl VerifiedChunks {
 
 impl PartitionLeader {
     /// Verifies those of `chunks` that are referenced, and queues the missing or damaged ones for repair. Their volumes
-    /// become [suspects](super::suspects).
+    /// become suspects.
     #[boxed]
     pub async fn confirm_damage(&self, chunks: &[ReportedChunk]) -> Result<VerifiedChunks, Error> {
         let verified_chunks = self.verify_referenced(chunks).await?;

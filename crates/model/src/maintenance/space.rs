@@ -4,7 +4,7 @@ use crate::{AccountName, AccountUsage, BucketUsage, Container, Quota, Sizes, Spa
 use serde::Serialize;
 use std::ops::AddAssign;
 
-/// The most accounts, and the most buckets, that a [`UsageReport`] lists.
+/// The most accounts, and the most buckets, that a usage report lists.
 pub const MAX_USAGE_ROWS: u32 = 10_000;
 
 impl Sizes {

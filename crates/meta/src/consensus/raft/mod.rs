@@ -53,7 +53,7 @@ pub fn log_id(term: u64, node: u64, index: u64) -> LogId {
     LogId::new(LeaderId { term, node_id: node }, index)
 }
 
-/// Maximum commands per batch: their ordinals must fit in [`ORDINAL_BITS`].
+/// Maximum commands per batch: their ordinals must fit in `ORDINAL_BITS`.
 pub const MAX_BATCH: usize = 1 << ORDINAL_BITS;
 
 /// A command's sequence number is the log index of its batch, followed by this many bits for

@@ -85,7 +85,7 @@ pub(crate) fn check_kms(
     user.check_not_denied(action, Some(account), &format!("key/{key}"))
 }
 
-/// The extensions that [`check_kms`] and `object_names` read.
+/// The extensions that `check_kms` and `object_names` read.
 pub fn extensions<T>(request: &Request<T>) -> Extensions {
     request.extensions().clone()
 }
