@@ -216,10 +216,9 @@ impl MaintenanceContext<'_> {
         };
         if args.discard {
             let removed = task.discard(cx).await?;
-            let (account, container) = (task.to_account.as_str(), task.to_bucket.as_str());
             let view = RemovedVersionsView {
-                account,
-                container,
+                account: task.to_account.as_str(),
+                container: task.to_bucket.as_str(),
                 removed,
                 locked: None,
                 markers_added: None,
